@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use actors_core::purpose;
 use actors_runtime::trail::TrailEntry;
 use schema_types::audit::AuditOutcome;
 use schema_types::ids::EntityKind;
@@ -23,6 +24,9 @@ pub(crate) fn row(names: &Names, entry: &TrailEntry, version: i64) -> Row {
         AuditOutcome::Denied(code) => format!("denied {code}"),
         AuditOutcome::Rejected(code) => format!("refused {code}"),
     };
+    // What a caller wrote in place of a purpose can be anything, a patient's name too (PHI-1).
+    let is_code = record.purpose.is_empty() || purpose::check(&record.purpose).is_ok();
+    let purpose = if is_code { record.purpose.as_str() } else { "other" };
     let (shard, place) = (entry.shard.to_string(), entry.index.to_string());
     Row {
         day: Day::of(record.at),
@@ -32,7 +36,7 @@ pub(crate) fn row(names: &Names, entry: &TrailEntry, version: i64) -> Row {
         cells: vec![
             Cell::Instant(record.at),
             Cell::text(record.principal.as_str()),
-            Cell::text(record.purpose.as_str()),
+            Cell::text(purpose),
             Cell::text(record.action.code()),
             Cell::text(record.operation.as_str()),
             Cell::text(outcome),

@@ -2,6 +2,7 @@
 //! gateway, in good input and in broken; then everything that a node leaves behind is searched.
 
 mod collector;
+mod lake;
 mod scan;
 mod ways;
 
@@ -59,10 +60,13 @@ fn nothing_that_a_node_leaves_behind_tells_of_a_patient_phi_1() {
 
     let traces = collector.received_after(&["mllp.message", "http.request", "rpc.call"]);
     assert_eq!(hits_in(&traces), Vec::<&str>::new(), "traces");
+    lake::wait_for_refused_purpose(&data.join("lake"));
     let ended = node.signal("ABRT");
     assert_eq!((ended.signal(), ended.core_dumped()), (Some(6), false), "no core file");
     let log = std::fs::read_to_string(folder.join("log")).unwrap();
     assert!(log.contains(" TRACE "), "everything was logged: {log}");
+    assert_eq!(lake::hits(&data.join("lake")), Vec::<String>::new());
+    lake::remove_what_is_about_people(&data.join("lake"));
     // The log, the data directory and the backup.
     assert_eq!(hits_under(folder), Vec::<String>::new());
 }
