@@ -1,10 +1,12 @@
 //! Following alerts and scores as they change, whatever changed them: messages, devices, timers,
 //! people. The audit log names every entity that a commit touched, so a watcher reads it from where
 //! it last stood, asks those patients (which audits the look), and is told the differences.
+//! News of alerts are told five times a second, everything else once.
 //!
 //! A slow watcher is never sent a backlog: what it gets next is the state then. One that comes back
 //! with a mark is told what changed since.
 
+mod concern;
 mod mark;
 mod tail;
 
@@ -15,6 +17,8 @@ use actors_patient::Patient;
 use actors_patient::command::{Command, Read, Reply};
 use actors_runtime::{SubmitError, load, query};
 use bytes::Bytes;
+use concern::Concern;
+use futures::{StreamExt, TryStreamExt, stream};
 use mark::AlertChanges;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{AlertId, EntityId};
@@ -24,7 +28,9 @@ use tail::AuditTail;
 use tokio::sync::mpsc;
 
 use crate::gateway::{Caller, Gateway};
-use crate::http::limits::{WATCH_INTERVAL_MS, WATCH_QUEUE_MAX};
+use crate::http::limits::{
+    WATCH_ALERTS_INTERVAL_MS, WATCH_INTERVAL_MS, WATCH_PATIENTS_AT_ONCE_MAX, WATCH_QUEUE_MAX,
+};
 
 pub use mark::FeedPosition;
 pub use tail::{ChangedEntities, touched};
@@ -146,21 +152,55 @@ impl FeedWatcher {
             Some(mark) => self.resume(mark).await?,
         }
         loop {
-            tokio::time::sleep(Duration::from_millis(WATCH_INTERVAL_MS)).await;
+            self.follow().await?;
+        }
+    }
+
+    /// Follows the log for one interval.
+    async fn follow(&mut self) -> Result<(), WatchEnd> {
+        let (mut later, mut has_moved) = (BTreeSet::new(), false);
+        for _ in 0..WATCH_INTERVAL_MS / WATCH_ALERTS_INTERVAL_MS {
+            tokio::time::sleep(Duration::from_millis(WATCH_ALERTS_INTERVAL_MS)).await;
             if self.sender.is_closed() {
                 return Err(WatchEnd::Left);
             }
-            match self.touched().await? {
-                Some(patients) if patients.is_empty() => {}
-                Some(patients) => {
-                    for patient in patients.keys() {
-                        self.look(patient).await?;
-                    }
-                    self.reached(None).await?;
-                }
-                None => self.lag().await?,
+            let Some(patients) = self.touched().await? else {
+                self.look_at(later).await?;
+                return self.lag().await;
+            };
+            has_moved |= !patients.is_empty();
+            let mut now = BTreeSet::new();
+            for (patient, concern) in self.concerns(patients).await? {
+                match concern {
+                    Concern::News => now.insert(patient),
+                    Concern::Nothing if !self.watch.scores => false,
+                    Concern::Details | Concern::Nothing => later.insert(patient),
+                };
             }
+            later.retain(|patient| !now.contains(patient));
+            self.look_at(now).await?;
         }
+        self.look_at(later).await?;
+        if has_moved { self.reached(None).await } else { Ok(()) }
+    }
+
+    async fn concerns(
+        &self,
+        patients: BTreeMap<EntityId, u64>,
+    ) -> Result<Vec<(EntityId, Concern)>, SubmitError> {
+        let patients: Vec<_> = patients.into_iter().collect();
+        let mut concerns = Vec::with_capacity(patients.len());
+        for some in patients.chunks(WATCH_PATIENTS_AT_ONCE_MAX) {
+            let snapshot = self.gateway.runtime.snapshot().await?;
+            let judged = some.iter().map(|(patient, sequence)| {
+                let first = self.told.range((patient.clone(), AlertId::default())..).next();
+                let is_told = first.is_some_and(|((one, _), _)| one == patient);
+                concern::of(&*snapshot, (patient, *sequence), is_told)
+            });
+            let judged = futures::future::try_join_all(judged).await?;
+            concerns.extend(some.iter().map(|(patient, _)| patient.clone()).zip(judged));
+        }
+        Ok(concerns)
     }
 
     async fn lag(&mut self) -> Result<(), WatchEnd> {
@@ -223,18 +263,16 @@ impl FeedWatcher {
             let tenant = &self.gateway.tenant;
             let page = query::with_open_alerts(&*snapshot, tenant, after, PAGE_PATIENTS).await?;
             drop(snapshot);
-            for patient in page.entities {
-                known.remove(&patient);
-                self.look(&patient).await?;
+            for patient in &page.entities {
+                known.remove(patient);
             }
+            self.look_at(page.entities).await?;
             after = page.next;
             if after.is_none() {
                 break;
             }
         }
-        for patient in known {
-            self.look(&patient).await?;
-        }
+        self.look_at(known).await?;
         self.reached(None).await
     }
 
@@ -243,11 +281,29 @@ impl FeedWatcher {
         Ok(self.tail.touched(&self.gateway).await?.map(tail::patients))
     }
 
-    /// Asks a patient and tells what is different from what was told.
-    async fn look(&mut self, patient: &EntityId) -> Result<(), WatchEnd> {
-        let open = open_alerts(&self.gateway, &self.watch.caller, patient).await?;
-        self.send_alert_changes(patient, open).await?;
-        if self.watch.scores { self.look_at_scores(patient).await } else { Ok(()) }
+    /// Asks patients and tells what is different from what was told. Several at once, so that they
+    /// share a commit, and one whose node is away holds up no other.
+    async fn look_at(
+        &mut self,
+        patients: impl IntoIterator<Item = EntityId>,
+    ) -> Result<(), WatchEnd> {
+        let patients: Vec<EntityId> = patients.into_iter().collect();
+        let (gateway, caller) = (self.gateway.clone(), self.watch.caller.clone());
+        let (gateway, caller) = (&gateway, &caller);
+        let asked = stream::iter(patients.clone()).map(|patient| async move {
+            let open = Box::pin(open_alerts(gateway, caller, &patient)).await;
+            open.map(|open| (patient, open))
+        });
+        let mut answers = asked.buffer_unordered(WATCH_PATIENTS_AT_ONCE_MAX);
+        while let Some((patient, open)) = answers.try_next().await? {
+            self.send_alert_changes(&patient, open).await?;
+        }
+        if self.watch.scores {
+            for patient in &patients {
+                self.look_at_scores(patient).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn send_alert_changes(

@@ -89,7 +89,11 @@ pub const RECIPIENTS_MAX: usize = 10_000;
 pub const WATCH_RECORDS_MAX: usize = 10_000;
 /// Changes that wait for one watcher.
 pub const WATCH_QUEUE_MAX: usize = 256;
-/// Milliseconds between two looks of a watcher.
+/// Milliseconds between two looks of a watcher for alerts that came, went or changed hands.
+pub const WATCH_ALERTS_INTERVAL_MS: u64 = 200;
+/// Patients that a watcher reads or asks at once.
+pub const WATCH_PATIENTS_AT_ONCE_MAX: usize = 64;
+/// Milliseconds between two looks of a watcher for everything else.
 pub const WATCH_INTERVAL_MS: u64 = 1_000;
 /// Milliseconds that requests in work have after the end of serving was asked for.
 pub const SHUTDOWN_GRACE_MS: u64 = 5_000;
