@@ -63,6 +63,9 @@ pub enum OpenError {
     /// Checkpoints came faster than the log could be copied.
     #[error("the store changes too fast to be copied; try again")]
     Busy,
+    /// The log that follows a copy cannot go on, or does not give what is asked of it.
+    #[error("{0}")]
+    Sequel(&'static str),
     /// A thread of the store could not be started.
     #[error(transparent)]
     Spawn(#[from] SpawnError),

@@ -79,3 +79,7 @@ const _: () = assert!(actors_store::limits::TRANSACTION_BYTES_MAX <= QUEUE_BYTES
 pub const COPY_TRIES_MAX: usize = 8;
 /// Bytes of a file that are copied at once.
 pub const COPY_CHUNK_BYTES: usize = 1 << 20;
+/// Length after which a file of the log that follows a copy is closed, in bytes.
+pub const SEQUEL_PART_BYTES: u64 = 256 << 20;
+/// Bytes of such a log that are laid over a copy between two checkpoints.
+pub const REPLAY_BYTES_MAX: usize = 64 << 20;

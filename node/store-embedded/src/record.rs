@@ -123,6 +123,13 @@ pub(crate) fn finish(buffer: &mut Vec<u8>, header: &RecordHeader) -> u32 {
     crc
 }
 
+/// Length of header and payload of the record that seems to begin here, before it is checked.
+pub(crate) fn claimed_bytes(header: &[u8]) -> Option<usize> {
+    let mut fields = Fields::new(header, 0);
+    let (magic, _crc, payload_bytes) = (fields.u32()?, fields.u32()?, fields.u32()?);
+    (magic == MAGIC).then(|| HEADER_BYTES + index(payload_bytes))
+}
+
 /// The record of this store and segment at a position, or nothing when there is no whole,
 /// undamaged one (a reused segment holds stale ones of other segments).
 pub(crate) fn parse(segment: &Bytes, at: usize, owner: (u64, u64)) -> Option<Record> {

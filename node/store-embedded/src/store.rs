@@ -226,6 +226,11 @@ impl EmbeddedStore {
         self.core.unlock();
     }
 
+    /// Does a checkpoint that is due now, on the caller's thread. For a store without threads.
+    pub(crate) fn maintain(&self) {
+        self.core.maintain();
+    }
+
     /// Why the store has stopped for good, if it has (a failed write or sync).
     #[must_use]
     pub fn stopped(&self) -> Option<String> {
@@ -357,7 +362,11 @@ fn remove_leftovers(
     Ok(())
 }
 
-fn open_runs(disk: &dyn Disk, manifest: &Manifest, options: &Options) -> Result<RunSet, OpenError> {
+pub(crate) fn open_runs(
+    disk: &dyn Disk,
+    manifest: &Manifest,
+    options: &Options,
+) -> Result<RunSet, OpenError> {
     let mut runs = Vec::new();
     for id in &manifest.runs {
         match Run::open(disk, &options.directory, *id) {

@@ -9,5 +9,6 @@ mod crash;
 mod damage;
 mod faults;
 mod pipeline;
+mod sequel;
 mod stepped;
 mod world;
