@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::Facts;
 use crate::effect::{Effect, Notice};
+use crate::form::RecordForm;
 
 /// What `decide` may know besides state and command.
 #[derive(Debug, Clone)]
@@ -155,6 +156,28 @@ pub trait Entity: Sized + Send + Sync + 'static {
         context: &Context<'_>,
         command: Self::Command,
     ) -> Result<Decision<Self>, Rejection>;
+
+    /// The same without what a form of records does not have: that is left undone, as the release
+    /// of that form leaves it (UPG-1).
+    ///
+    /// # Errors
+    /// Like [`Entity::decide`].
+    fn decide_in_form(
+        state: &Self::State,
+        context: &Context<'_>,
+        command: Self::Command,
+        _form: RecordForm,
+    ) -> Result<Decision<Self>, Rejection> {
+        Self::decide(state, context, command)
+    }
+
+    /// Words a command so that the release of a form understands it rightly (UPG-1).
+    ///
+    /// # Errors
+    /// [`Rejection`] when it has no words for it: the command waits for the end of the upgrade.
+    fn put_in_form(_command: &mut Self::Command, _form: RecordForm) -> Result<(), Rejection> {
+        Ok(())
+    }
 
     /// Folds one event into the state. Pure and total (DET-1).
     fn evolve(state: &mut Self::State, event: &Self::Event);

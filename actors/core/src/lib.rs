@@ -9,6 +9,7 @@ pub mod consent;
 pub mod effect;
 pub mod entity;
 pub mod envelope;
+pub mod form;
 pub mod found;
 pub mod purpose;
 pub mod resource;
@@ -20,5 +21,6 @@ pub use effect::{
 };
 pub use entity::{AuditNote, ConsentChange, Context, Decision, DecodeError, Entity, Rejection};
 pub use envelope::{Envelope, Header};
+pub use form::RecordForm;
 pub use found::{Found, FoundValue, found_by};
 pub use stay::{FoldedStay, fold_stay};

@@ -5,7 +5,7 @@ mod reads;
 mod stays;
 
 use actors_core::resource::{self, WriteLimits};
-use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, Rejection};
+use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, RecordForm, Rejection};
 use schema_types::facility::FacilityNotice;
 
 use crate::Facility;
@@ -25,6 +25,15 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Facility>, Rejection> {
+    decide_in_form(state, context, command, RecordForm::NEWEST)
+}
+
+pub(crate) fn decide_in_form(
+    state: &State,
+    context: &Context<'_>,
+    command: Command,
+    form: RecordForm,
+) -> Result<Decision<Facility>, Rejection> {
     let mut decision = match command {
         Command::SetBedStatus { bed, status, at } => {
             beds::decide_set_bed_status(state, bed, status, at)
@@ -33,7 +42,7 @@ pub fn decide(
             decide_store_resources(state, context, operation, writes)
         }
         Command::Notice(FacilityNotice::StayChanged { encounter, stay }) => {
-            stays::decide_stay_changed(state, context, encounter, stay)
+            stays::decide_stay_changed(state, context, (encounter, stay), form)
         }
         Command::Read(read) => reads::decide_read(state, context, read),
     }?;

@@ -17,7 +17,7 @@ pub mod past;
 pub mod places;
 pub mod state;
 
-use actors_core::{Context, Decision, DecodeError, Entity, Facts, Notice, Rejection};
+use actors_core::{Context, Decision, DecodeError, Entity, Facts, Notice, RecordForm, Rejection};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::Timestamp;
 use schema_wire::facility as wire;
@@ -48,6 +48,15 @@ impl Entity for Facility {
         command: Command,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide(state, context, command)
+    }
+
+    fn decide_in_form(
+        state: &State,
+        context: &Context<'_>,
+        command: Command,
+        form: RecordForm,
+    ) -> Result<Decision<Self>, Rejection> {
+        decide::decide_in_form(state, context, command, form)
     }
 
     fn evolve(state: &mut State, event: &Event) {

@@ -23,7 +23,7 @@ mod visit;
 use std::borrow::Cow;
 
 use actors_core::resource::audit_action;
-use actors_core::{AuditNote, Context, Decision, Rejection};
+use actors_core::{AuditNote, Context, Decision, RecordForm, Rejection};
 use draft::Draft;
 use parts::Parts;
 use schema_types::audit::AuditAction;
@@ -74,8 +74,17 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Patient>, Rejection> {
+    decide_in_form(state, context, command, RecordForm::NEWEST)
+}
+
+pub(crate) fn decide_in_form(
+    state: &State,
+    context: &Context<'_>,
+    command: Command,
+    form: RecordForm,
+) -> Result<Decision<Patient>, Rejection> {
     let audit = audit_note(&command);
-    let mut draft = Draft::new(state, context);
+    let mut draft = Draft::new(state, context, form);
     match decide_in(&mut draft, command) {
         Ok(Answer::Changed(reply)) => {
             monitoring::settle(&mut draft);
@@ -204,7 +213,7 @@ fn decide_notice(draft: &mut Draft<'_>, notice: PatientNotice) -> Decided {
     }
 }
 
-fn audit_note(command: &Command) -> AuditNote {
+pub(crate) fn audit_note(command: &Command) -> AuditNote {
     use AuditAction::{Create, Delete, Execute, Read, Update};
     match command {
         Command::ApplyAdt(report) => AuditNote::new(Update, report.operation.clone()),

@@ -16,6 +16,7 @@ pub mod live;
 pub mod matching;
 pub mod moments;
 pub mod names;
+mod older_form;
 pub mod person;
 pub mod state;
 pub mod validate;
@@ -23,7 +24,7 @@ pub mod view;
 pub mod withheld;
 
 use actors_core::{
-    ConsentChange, Context, Decision, DecodeError, Entity, Facts, Notice, Rejection,
+    ConsentChange, Context, Decision, DecodeError, Entity, Facts, Notice, RecordForm, Rejection,
 };
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
@@ -93,6 +94,22 @@ impl Entity for Patient {
         command: Command,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide(state, context, command)
+    }
+
+    fn decide_in_form(
+        state: &State,
+        context: &Context<'_>,
+        command: Command,
+        form: RecordForm,
+    ) -> Result<Decision<Self>, Rejection> {
+        decide::decide_in_form(state, context, command, form)
+    }
+
+    fn put_in_form(command: &mut Command, form: RecordForm) -> Result<(), Rejection> {
+        older_form::put_in_form(command, form).map_err(|what| {
+            let reason = format!("{what} wait until the upgrade of the cluster is finished");
+            Rejection::wrong(ErrorCode::ClusterRefused, reason, decide::audit_note(command))
+        })
     }
 
     fn evolve(state: &mut State, event: &Event) {

@@ -5,6 +5,7 @@ pub(crate) mod admission;
 pub(crate) mod audit_log;
 pub(crate) mod committer;
 pub(crate) mod core;
+pub(crate) mod form_barrier;
 pub(crate) mod head_keys;
 pub(crate) mod held_unit;
 pub(crate) mod lifecycle;

@@ -39,6 +39,7 @@ pub use cluster::remote;
 pub use cluster::shard_lifecycle::ShardGrant;
 pub use commit::admission::Urgency;
 pub use commit::audit_log::head_interval_leaves;
+pub use commit::form_barrier::CommonForm;
 pub use commit::unit::Precondition;
 pub use config::RuntimeConfig;
 pub use entity::access::AccessRequest;
@@ -47,7 +48,7 @@ pub use entity::residents::HostedEntity;
 pub use error::SubmitError;
 pub use read::page_view::{Glance, PageView};
 pub use read::usage::Usage;
-pub use read::{habits, older, pace, query, trail};
+pub use read::{habits, older, older_writers, pace, query, trail};
 pub use rows::owners::{StoredShard, stored_shards};
 pub use rows::{
     Host, alike, blob, calls, entity_ref, found, found_people, live, load, moments, stays,

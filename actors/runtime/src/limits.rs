@@ -10,6 +10,10 @@ pub const COMMIT_QUEUE_UNITS_MAX: usize = 32_768;
 pub const BATCH_UNITS_MAX: usize = 4_096;
 /// Bytes of mutations after which a batch is closed.
 pub const BATCH_BYTES_WANTED_MAX: usize = 1_000_000;
+/// Time that the store should take for one batch, where smaller ones end sooner, microseconds.
+pub const BATCH_MICROS_WANTED_MAX: u64 = 25_000;
+/// How long it is believed what batches of a size took, microseconds.
+pub const BATCH_TIME_KNOWN_MICROS_MAX: u64 = 10_000_000;
 /// Bytes above which bodies are written ahead of the atomic commit that refers to them.
 pub const UNIT_INLINE_BYTES_MAX: usize = 2_000_000;
 /// Bytes of the rows of one decision up to which they are laid together in memory.

@@ -3,6 +3,7 @@
 pub mod habits;
 pub(crate) mod known_states;
 pub mod older;
+pub mod older_writers;
 pub mod pace;
 pub(crate) mod page_view;
 pub mod query;

@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actors_audit::HeadSigner;
-use actors_core::Entity;
+use actors_core::{Entity, RecordForm};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
@@ -34,6 +34,7 @@ use crate::commit::admission::{self, Admission};
 use crate::commit::audit_log::AuditLogs;
 use crate::commit::committer::{self, CommitterParts};
 use crate::commit::core::Core;
+use crate::commit::form_barrier::{CommonForm, FormBarrier};
 use crate::commit::head_keys::HeadKeys;
 use crate::commit::marks::Marks;
 use crate::commit::outbox_queue::{self, OutboxLanes};
@@ -103,6 +104,7 @@ impl Runtime {
             committer,
             outbox,
             generation,
+            barrier: FormBarrier::default(),
         });
         let logs = AuditLogs::new(Arc::clone(&head_keys));
         let parts = committer_parts(&core, logs, lost, incarnation);
@@ -195,6 +197,17 @@ impl Runtime {
     pub fn forward_by(&self, forward: Arc<dyn Forward>) {
         // A second way would be a programming error; the first one stays.
         self.node.peers.forward_by(forward);
+    }
+
+    /// Writes only what all nodes can read from now on, as this says it (UPG-1). Set once.
+    pub fn hold_form_by(&self, common: CommonForm) {
+        self.node.core.barrier.hold_by(common);
+    }
+
+    /// The form of records that is written now.
+    #[must_use]
+    pub fn record_form(&self) -> RecordForm {
+        self.node.core.barrier.form()
     }
 
     /// Traces requests by this tracer from now on. Set once.

@@ -22,10 +22,13 @@ impl Feature {
     /// Records of patients say that alerts were muted and who was called: the stored form of that
     /// cannot be read without it.
     pub const ALERTS_HANDLED: Self = Self(3);
+    /// Records of patients hold plans for monitoring at home, and whoever stores a resource writes
+    /// the rows that find it.
+    pub const RECORDS_FOUND: Self = Self(4);
 
     /// What this software can do beyond the base.
-    pub const SUPPORTED: [Self; 3] =
-        [Self::SPLIT_AND_MERGE, Self::SHARDS_TAKEN_OVER, Self::ALERTS_HANDLED];
+    pub const SUPPORTED: [Self; 4] =
+        [Self::SPLIT_AND_MERGE, Self::SHARDS_TAKEN_OVER, Self::ALERTS_HANDLED, Self::RECORDS_FOUND];
 
     /// What this software can do, as a node says it when it joins.
     #[must_use]

@@ -4,10 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors_audit::HeadSigner;
 use actors_core::access::Judge;
-use actors_runtime::{Runtime, RuntimeParts};
-use consensus_control::{Feature, NodeSpec, PublicKey};
 use node_imaging::{Archive, web};
 use node_ingest::gateway::Gateway;
 use node_ingest::http::{Exposure, ImportFolder, MoreMetrics, NodeStatus};
@@ -27,18 +24,18 @@ use tokio::task::JoinHandle;
 use crate::audit_anchor::AnchorWriter;
 use crate::audit_feed::{AuditFeed, FeedCounters};
 use crate::chores;
-use crate::cluster::{ClusterConfig, ClusterError, Member, MemberParts, load_or_make};
+use crate::cluster::Member;
 use crate::config::NodeConfig;
 use crate::environment::Environment;
 use crate::error::NodeError;
+use crate::foundation::Foundation;
 use crate::hooks::HookDial;
 use crate::imaging;
 use crate::listeners::{Listeners, Listening};
 use crate::paging::Paging;
 use crate::sealing::look_after_keys;
 use crate::security::Guard;
-use crate::signing_key;
-use crate::store::{OpenStore, StoreClient};
+use crate::store::OpenStore;
 use crate::telemetry;
 
 /// A running node.
@@ -164,120 +161,6 @@ fn tell_http(status: &mut NodeStatus, environment: &Environment, config: &NodeCo
     });
     status.browser_apps = config.browser_apps.clone().into();
     status.trusted_proxies = config.trusted_proxies.clone().into();
-}
-
-/// What the gateways stand on.
-struct Foundation {
-    store: OpenStore,
-    runtime: Runtime,
-    anchors: Arc<AnchorWriter>,
-    status: NodeStatus,
-    member: Option<Member>,
-}
-
-impl Foundation {
-    async fn build(
-        environment: &Environment,
-        config: &NodeConfig,
-        listeners: &Listeners,
-    ) -> Result<Self, NodeError> {
-        let disk = &*environment.disk;
-        disk.create_dir(&config.data)?;
-        // A store of its own comes first: it has the lock of the data directory.
-        let alone = match &config.cluster {
-            None => {
-                let client = StoreClient { name: &config.runtime.node, node: None };
-                Some(OpenStore::open(environment, config, client).await?)
-            }
-            Some(_) => None,
-        };
-        let signer = signing_key::load_or_create(disk, &*environment.rng, &config.data)?;
-        let mut runtime_config = config.runtime.clone();
-        let mut part = None;
-        let store = match (alone, &config.cluster) {
-            (None, Some(cluster)) => {
-                let spec = spec(config, cluster, listeners, &signer);
-                let outside = (disk, &*environment.rng);
-                let identity = load_or_make(outside, &config.data, cluster, &spec).await?;
-                runtime_config.node = identity.store_name();
-                runtime_config.opens_all_shards = false;
-                let (name, node) = (identity.client_name(), Some(identity.node()));
-                part = Some((cluster, identity, spec));
-                let client = StoreClient { name: &name, node };
-                OpenStore::open(environment, config, client).await?
-            }
-            (Some(store), _) => store,
-            (None, None) => return Err(ClusterError::NotConfigured.into()),
-        };
-        let mut audit_keys = runtime_config.trusted_audit_keys.clone();
-        audit_keys.push(signer.public());
-        let anchors = Arc::new(AnchorWriter::open(disk, &config.data, &audit_keys)?);
-        let parts = RuntimeParts {
-            store: store.port(),
-            clock: Arc::clone(&environment.clock),
-            signer: Arc::new(signer),
-            config: runtime_config,
-        };
-        let runtime = Runtime::start(parts).await?;
-        runtime.trace_by(config.tracer.clone());
-        let mut status = NodeStatus::new(config.runtime.node.clone(), runtime.now());
-        status.has_pager = config.paging.is_some();
-        let mut member = None;
-        if let Some((cluster, identity, spec)) = part {
-            let started = Member::start(MemberParts {
-                environment: environment.clone(),
-                data: config.data.clone(),
-                config: cluster.clone(),
-                identity,
-                spec,
-                store: store.port(),
-                runtime: runtime.clone(),
-                status: status.clone(),
-            });
-            let started = started.await?;
-            status.cluster = Some(started.operations());
-            member = Some(started);
-        }
-        Ok(Self { store, runtime, anchors, status, member })
-    }
-}
-
-/// What the node says about itself to its cluster.
-fn spec(
-    config: &NodeConfig,
-    cluster: &ClusterConfig,
-    listeners: &Listeners,
-    signer: &HeadSigner,
-) -> NodeSpec {
-    let shown = |listener: &Listening| {
-        let address = listener.as_ref().and_then(|listener| listener.local_address().ok());
-        address.map(|address| address.to_string()).unwrap_or_default()
-    };
-    NodeSpec {
-        name: config.runtime.node.clone(),
-        rpc_address: shown(&listeners.rpc),
-        internal_address: cluster.peer.to_string(),
-        raft_address: cluster.raft.to_string(),
-        http_address: shown(&listeners.http),
-        zone: cluster.zone.clone(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        features: Feature::supported(),
-        audit_key: PublicKey::new(signer.public()),
-    }
-}
-
-/// Enters a new node's data directory into its cluster without running it; gives the node's id.
-///
-/// # Errors
-/// [`NodeError::Cluster`] when it is not let in.
-pub async fn enrol(environment: &Environment, config: &NodeConfig) -> Result<u64, NodeError> {
-    let Some(cluster) = &config.cluster else { return Err(ClusterError::NotConfigured.into()) };
-    let disk = &*environment.disk;
-    disk.create_dir(&config.data)?;
-    let signer = signing_key::load_or_create(disk, &*environment.rng, &config.data)?;
-    let spec = spec(config, cluster, &Listeners::default(), &signer);
-    let outside = (disk, &*environment.rng);
-    Ok(load_or_make(outside, &config.data, cluster, &spec).await?.node().0)
 }
 
 fn rpc_server(

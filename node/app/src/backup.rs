@@ -3,11 +3,17 @@
 //!
 //! Its keys are apart from its data: an erasure makes the keys of every backup worthless (KEY-1),
 //! and `copy_keys` puts the present ones beside the same data.
+//!
+//! A backup that is followed (`follow`) also has what the store logged afterwards, and can be
+//! restored to any time since.
+
+mod follow;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use node_env::{Disk, DiskError, OpenMode, read_file, replace_file};
-use node_store_embedded::copy;
+use node_env::{Clock, Disk, DiskError, OpenMode, read_file, replace_file};
+use node_store_embedded::{Environment, Execution, OpenError, Options, copy, replay};
 use node_store_sealed::{KEYRING_FILE, SealError, Secret, open_keyring};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -18,6 +24,11 @@ use crate::layout::{DirectoryKind, STORE_FOLDER};
 use crate::offline::{self, OfflineDirectory, OfflineReport};
 use crate::signing_key;
 
+pub use follow::{FollowedKeys, follow_log, is_made};
+pub use node_store_embedded::{Follower, Replayed};
+
+/// The folder of what the store logged after it was copied.
+const LOG: &str = "log";
 /// What the backup consists of.
 const CONTENTS: &str = "backup.json";
 /// The folder of the keys.
@@ -74,7 +85,7 @@ fn part(disk: &dyn Disk, folder: &Path, path: &str) -> Result<BackupFile, NodeEr
 
 fn is_empty(disk: &dyn Disk, folder: &Path) -> Result<bool, NodeError> {
     match disk.list(folder) {
-        Ok(names) => Ok(names.is_empty()),
+        Ok(names) => Ok(names.iter().all(|name| name == LOG)),
         Err(DiskError::NotFound { .. }) => Ok(true),
         Err(error) => Err(error.into()),
     }
@@ -177,6 +188,18 @@ pub async fn copy_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), No
 /// # Errors
 /// [`NodeError`]: the backup is damaged, the root key is another, the directory is in use.
 pub async fn restore(from: &Path, directory: &OfflineDirectory) -> Result<BackedUp, NodeError> {
+    Ok(restore_until(from, directory, None).await?.0)
+}
+
+/// The same as of a time, or with all that the backup has; also gives what its log added.
+///
+/// # Errors
+/// Like [`restore`]; [`OpenError::Sequel`] when the backup does not have that time.
+pub async fn restore_until(
+    from: &Path,
+    directory: &OfflineDirectory,
+    until_unix_micros: Option<i64>,
+) -> Result<(BackedUp, Option<Replayed>), NodeError> {
     let (disk, data) = (&*directory.means.0, &directory.data);
     if !is_empty(disk, data)? {
         return Err(wrong(format!("{} is not empty", data.display())));
@@ -214,8 +237,40 @@ pub async fn restore(from: &Path, directory: &OfflineDirectory) -> Result<Backed
         disk.sync_dir(&data.join(STORE_FOLDER))?;
     }
     disk.sync_dir(data)?;
+    let replayed = lay_log_over(from, directory, until_unix_micros)?;
     let report = offline::check(directory).await?;
-    Ok(summary(&contents, report))
+    Ok((summary(&contents, report), replayed))
+}
+
+/// No transaction runs while a log is replayed, so no time has to pass.
+struct Standstill;
+
+impl Clock for Standstill {
+    fn wall_unix_micros(&self) -> i64 {
+        0
+    }
+
+    fn monotonic_micros(&self) -> u64 {
+        0
+    }
+}
+
+fn lay_log_over(
+    from: &Path,
+    directory: &OfflineDirectory,
+    until_unix_micros: Option<i64>,
+) -> Result<Option<Replayed>, OpenError> {
+    let (disk, rng) = directory.means.clone();
+    let outside =
+        Environment { disk, clock: Arc::new(Standstill), rng, execution: Execution::Inline };
+    let options = Options::new(directory.data.join(STORE_FOLDER));
+    let replayed =
+        replay(&outside, &options, &from.join(LOG), until_unix_micros.unwrap_or(i64::MAX))?;
+    if replayed.is_none() && until_unix_micros.is_some() {
+        let reason = "this backup is of one moment: only one made with --follow has other times";
+        return Err(OpenError::Sequel(reason));
+    }
+    Ok(replayed)
 }
 
 /// Only files of a backup's own layout: the contents may have been changed by somebody.

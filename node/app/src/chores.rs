@@ -15,7 +15,7 @@ pub(crate) fn start(
 ) -> Vec<JoinHandle<()>> {
     let counting =
         arrivals::run(gateway.clone(), config.runtime.node.clone(), stopping.subscribe());
-    let completing = complete_stays(gateway.clone(), stopping.subscribe());
+    let completing = complete_older(gateway.clone(), stopping.subscribe());
     let mut chores = vec![tokio::spawn(counting), tokio::spawn(completing)];
     if config.ingest.joins_duplicates {
         chores.push(tokio::spawn(joining::run(gateway.clone(), stopping.subscribe())));
@@ -30,10 +30,15 @@ pub(crate) fn start(
 }
 
 /// Makes what earlier versions did not, until the node stops; the next start goes on with it.
-async fn complete_stays(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
+async fn complete_older(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
+    let completing = async {
+        // While one of them runs it makes further stays without.
+        node_ingest::follow_older_writers(&gateway).await;
+        hl7::complete_all(&gateway).await
+    };
     let completed = tokio::select! {
         _ = stopping.wait_for(|stop| *stop) => return,
-        completed = hl7::complete_all(&gateway) => completed,
+        completed = Box::pin(completing) => completed,
     };
     if let Err(error) = completed {
         tracing::warn!(error = %error, "stays of earlier versions are not all there as FHIR");

@@ -13,6 +13,7 @@
 //! | `router` | the shard map, and calls to the owners of shards |
 //! | `neighbours` | what the nodes say of themselves, when somebody looks |
 //! | `story` | what happened lately, the same on every node |
+//! | `upgrade` | features that wait, and the form of records that all nodes read (UPG-1) |
 //! | `shown`, `operations` | what operators see and ask for |
 //! | `member` | puts these together and takes them apart |
 //!
@@ -35,6 +36,7 @@ mod operations;
 mod router;
 mod shown;
 mod story;
+mod upgrade;
 
 pub use crate::error::ClusterError;
 pub use config::{ClusterConfig, Drill, Join, JoinError, JoinWithin, Membership, StepMoment};

@@ -165,6 +165,7 @@ const fn open_code(error: &OpenError) -> ErrorCode {
         OpenError::ReadOnly { .. } => ErrorCode::DataDirectoryReadOnly,
         OpenError::NoSpace { .. } => ErrorCode::DiskFull,
         OpenError::Damaged(_) | OpenError::UnknownFormat { .. } => ErrorCode::DataDamaged,
+        OpenError::Sequel(_) => ErrorCode::BackupLog,
         OpenError::Busy => ErrorCode::Overloaded,
         OpenError::Disk(_) | OpenError::Stopped { .. } | OpenError::Spawn(_) => {
             ErrorCode::StoreStopped

@@ -179,6 +179,8 @@ fn cluster_routes() -> Router<Arc<App>> {
     Router::new()
         .route("/api/v1/openapi.json", get(describe))
         .route("/api/v1/control", get(cluster::get_control))
+        .route("/api/v1/control/hold-upgrade", post(cluster::post_hold_upgrade))
+        .route("/api/v1/control/finish-upgrade", post(cluster::post_finish_upgrade))
         .route("/api/v1/policies", get(governance::get_policies))
         .route("/api/v1/policies/{policy}", post(governance::post_policy))
         .route("/api/v1/policies/{policy}/try", post(governance::post_trial))

@@ -224,6 +224,7 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::FilePerson
         | ErrorCode::ErasureRefused
         | ErrorCode::KeysRefused
+        | ErrorCode::BackupLog
         | ErrorCode::ClusterRefused => 409,
         ErrorCode::FhirGone => 410,
         ErrorCode::FhirVersionConflict => 412,

@@ -73,6 +73,7 @@ use crate::http::app::App;
 use crate::http::request::{self, BodyError, RequestHead};
 
 pub use importing::ImportFolder;
+pub use older::follow_older_writers;
 pub(crate) use take::{RawWrite, rehearse, replay, take};
 
 /// The paths under `/fhir`.

@@ -52,3 +52,5 @@ pub mod server;
 pub mod subscriptions;
 mod usual;
 mod waiting;
+
+pub use fhir::follow_older_writers;

@@ -43,6 +43,10 @@ pub const MATCHES_MAX: usize = 100;
 pub const JOIN_INTERVAL_SECONDS: u64 = 600;
 /// Milliseconds that a question waits for rows of older records; they go on being made.
 pub const FILL_WAIT_MS: u64 = 1_000;
+/// Milliseconds that a search waits for rows of what nodes of an earlier version just stored.
+pub const CATCH_UP_WAIT_MS: u64 = 5_000;
+/// Milliseconds between two looks at what they stored, when nobody searches.
+pub const OLDER_WRITERS_LOOK_MS: u64 = 500;
 
 const _: () = assert!(QUARANTINE_BYTES_MAX >= MESSAGE_BYTES_MAX);
 

@@ -73,6 +73,10 @@ pub enum ClusterOperation {
         /// `active`, `suspended` or `closed`.
         standing: String,
     },
+    /// New features wait although all nodes have them, so that an earlier release can come back.
+    HoldUpgrade,
+    /// They become active, and it cannot.
+    FinishUpgrade,
 }
 
 /// What is known of a node beside the plan.

@@ -9,7 +9,7 @@ use crate::client::trust::TrustArguments;
 use crate::commands::{
     account, alert, audit, backup, bench, cert, claim, cluster, cohort, day, deidentify, device,
     doctor, emergency, erase, explain, export, facility, governance, keys, measure, omop, patient,
-    policy, quarantine, query, receiver, registry, source, sql, store, trend, view,
+    policy, quarantine, query, receiver, registry, source, sql, store, trend, upgrade, view,
 };
 use crate::screen::Colours;
 use crate::settings::{self, Settings, Sources};
@@ -89,6 +89,8 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Node(cluster::NodeCommand),
     #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
+    #[command(subcommand)]
     Audit(audit::AuditCommand),
     #[command(subcommand)]
     Cert(cert::CertCommand),
@@ -146,6 +148,7 @@ impl Command {
             | Self::Device(_)
             | Self::Shard(_)
             | Self::Node(_)
+            | Self::Upgrade(_)
             | Self::Audit(_)
             | Self::Cert(_)
             | Self::Account(_)

@@ -51,6 +51,9 @@ fn loss(matches: &ArgMatches) -> Option<String> {
             "node {} is out of the cluster for ever; it can only come back as a new one",
             text("node")
         )),
+        ["upgrade", "finish"] => {
+            Some("no node can go back to the earlier release any more".to_owned())
+        }
         ["shard", "merge"] => {
             Some(format!("shard {} ends, and {} has its data", text("with"), text("shard")))
         }

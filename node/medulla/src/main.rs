@@ -27,7 +27,7 @@ use arguments::{Asked, Command};
 use commands::{
     account, alert, audit, backup, bench, cert, claim, cluster, cohort, day, deidentify, device,
     doctor, emergency, erase, explain, export, facility, governance, keys, measure, omop, patient,
-    policy, quarantine, query, receiver, registry, source, sql, store, trend, view,
+    policy, quarantine, query, receiver, registry, source, sql, store, trend, upgrade, view,
 };
 use failure::Failure;
 use screen::{Colours, Screen};
@@ -122,6 +122,7 @@ fn run(command: Command, screen: Screen) -> Result<(), Failure> {
             Command::Device(command) => Box::pin(device::run(command, screen)).await,
             Command::Shard(command) => Box::pin(cluster::shard(command, screen)).await,
             Command::Node(command) => Box::pin(cluster::node(command, screen)).await,
+            Command::Upgrade(command) => Box::pin(upgrade::run(command, screen)).await,
             Command::Audit(command) => Box::pin(audit::run(command, screen)).await,
             Command::Cert(command) => cert::run(command, screen),
             Command::Account(command) => account::run(command, screen).await,

@@ -16,6 +16,7 @@ mod reference;
 mod security;
 mod subscriptions;
 mod telemetry;
+mod variables;
 mod web;
 
 use std::net::ToSocketAddrs;
@@ -45,7 +46,8 @@ pub(crate) use security::read_directory;
     medulla serve --insecure-dev --store tcp://127.0.0.1:7400 --name a --form \\\n    \
     --peer 127.0.0.1:7101 --raft 127.0.0.1:7201")]
 pub(crate) struct ServeArguments {
-    /// Configuration file (TOML); options given here stand above it
+    /// Configuration file (TOML); MEDULLA_SERVE_* variables stand above it, and
+    /// options given here above both
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Data directory; created when missing [default: ./medulla-data]
@@ -114,6 +116,7 @@ impl ServeArguments {
             Some(path) => Draft::open(path)?,
             None => Draft::default(),
         };
+        draft.take_variables(variables::of_process());
         let mut config = std::mem::take(&mut draft.config);
         config.data = self.data.unwrap_or(config.data);
         config.mllp = self.mllp.unwrap_or(config.mllp);
@@ -175,7 +178,9 @@ pub(crate) async fn run(arguments: ServeArguments, screen: Screen) -> Result<(),
     let outside = environment::real();
     let scheme = if config.insecure_dev { "http" } else { "https" };
     let (tracer, telemetry) = config.telemetry.start(&outside, &config.runtime.node)?;
+    let cluster = config.cluster.clone();
     let node = NodeConfig { tracer, ..config.node()? };
+    cluster.check_is_first(&node).await?;
     // A node may wait for long to be let into its cluster.
     let node = tokio::select! {
         node = Box::pin(assemble(outside, node)) => node?,

@@ -186,6 +186,12 @@ impl Cluster {
         self.shared.state().dump()
     }
 
+    /// Writes rows of a dump, as a restore does.
+    pub fn load(&self, rows: impl IntoIterator<Item = (Bytes, Bytes)>) {
+        let mut state = self.shared.state();
+        rows.into_iter().for_each(|(key, value)| state.write_now(&Mutation::Set { key, value }));
+    }
+
     /// Writes as another program would.
     pub fn write_foreign(&self, key: &[u8]) {
         let mutation = Mutation::set(key.to_vec(), b"foreign".to_vec());

@@ -7,13 +7,13 @@ use node_env::DiskError;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RootError {
     /// There is none, though something was wrapped with one.
-    #[error("the root key {name} is missing")]
+    #[error("the root key {name} is missing: name the one that opens this store with --root-key")]
     Missing {
         /// Which file or service.
         name: String,
     },
     /// It is not the key that wrapped this, or what was wrapped is damaged.
-    #[error("the root key {name} does not fit the keyring")]
+    #[error("the root key {name} does not fit the keyring: name the right one with --root-key")]
     Foreign {
         /// Which file or service.
         name: String,

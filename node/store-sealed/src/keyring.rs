@@ -67,6 +67,14 @@ pub async fn open_keyring(bytes: &[u8], root: &dyn RootKey) -> Result<(), SealEr
     Keyring::unwrap(bytes, (root, None)).await.map(drop)
 }
 
+/// Which generation of keys a keyring writes with: another one once all keys are being changed.
+///
+/// # Errors
+/// Like [`open_keyring`].
+pub async fn keyring_generation(bytes: &[u8], root: &dyn RootKey) -> Result<u8, SealError> {
+    Ok(Keyring::unwrap(bytes, (root, None)).await?.keys.newest().0)
+}
+
 impl Keyring {
     /// A keyring for a store that has none.
     pub(crate) async fn new(rng: &dyn Rng, root: &dyn RootKey) -> Result<Self, SealError> {

@@ -34,7 +34,7 @@ mod store;
 mod tree;
 
 pub use error::{RootError, SealError};
-pub use keyring::open_keyring;
+pub use keyring::{keyring_generation, open_keyring};
 pub use keyring_storage::KEYRING_FILE;
 pub use root::{FileRoot, RootFuture, RootKey};
 pub use rotation::Rotated;

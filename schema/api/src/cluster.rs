@@ -203,6 +203,9 @@ pub struct Control {
     pub map_revision: u64,
     /// The active features.
     pub features: Vec<String>,
+    /// Where the cluster stands in an upgrade; absent at nodes of the first releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
     /// Whether the answering node is the leader.
     pub leads_here: bool,
     /// Why nothing moves, as the leader sees it.
@@ -213,6 +216,17 @@ pub struct Control {
     /// The latest events, oldest first.
     #[serde(default)]
     pub events: Vec<ClusterEvent>,
+}
+
+/// Where a cluster stands in an upgrade.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Upgrade {
+    /// Features of the answering node that are not active.
+    pub waiting: Vec<String>,
+    /// Names of the nodes that lack one of them.
+    pub lagging: Vec<String>,
+    /// Whether an operator keeps them waiting; null if the store does not answer.
+    pub held: Option<bool>,
 }
 
 /// The Raft group as seen by the answering node.

@@ -153,6 +153,8 @@ error_codes! {
     ShardMoved = "MED-NODE-015";
     /// The root key or the keyring is missing, or is not the one of this store.
     KeysRefused = "MED-NODE-016";
+    /// The log of a backup cannot go on, or does not have the time that was asked for.
+    BackupLog = "MED-NODE-017";
     /// The control plane refuses what an operator or a node asked for; the reason is given.
     ClusterRefused = "MED-CLUS-001";
     /// The control plane has no leader that a majority follows; nothing was done.

@@ -2,7 +2,7 @@
 //! notices matter (FAC-1).
 
 use actors_core::stay::movement_order;
-use actors_core::{AuditNote, Context, Decision, Rejection};
+use actors_core::{AuditNote, Context, Decision, RecordForm, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{Location, Movement};
 use schema_types::error_code::ErrorCode;
@@ -24,8 +24,8 @@ use crate::state::State;
 pub(super) fn decide_stay_changed(
     state: &State,
     context: &Context<'_>,
-    encounter: EncounterId,
-    mut stay: Stay,
+    (encounter, mut stay): (EncounterId, Stay),
+    form: RecordForm,
 ) -> Result<Decision<Facility>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "facility-stay");
     let is_own_tenant = stay.patient.tenant() == context.entity.tenant();
@@ -38,7 +38,8 @@ pub(super) fn decide_stay_changed(
     if known.is_some_and(|known| known.revision >= stay.revision) {
         return Ok(nothing(Reply::Done { changed: false }, audit));
     }
-    let left = left_before(state, context, (&name, &stay));
+    let may_leave = form >= RecordForm::Second;
+    let left = may_leave.then(|| left_before(state, context, (&name, &stay))).flatten();
     let room = Room::behind(state, left.as_ref());
     if exceeds_limits(room, known, &stay) || encounter.as_str().len() > NAME_BYTES_MAX {
         let reason = "the stay, or all stays together, would exceed what a facility keeps";

@@ -1,5 +1,6 @@
 //! FAC-7 and FAC-8: a facility that has seen more stays than it keeps goes on taking new ones.
 
+use actors_core::RecordForm;
 use actors_facility::Event;
 use actors_facility::limits::{
     LOOK_INTERVAL_STAYS, STAYS_LEAVING_MAX, STAYS_MAX, STAYS_WANTED_MAX,
@@ -47,4 +48,14 @@ fn fac_7_a_facility_that_is_full_of_the_past_takes_new_stays() {
     }
     let kept = harness.state.stays.len();
     assert!((STAYS_WANTED_MAX - STAYS_LEAVING_MAX..STAYS_WANTED_MAX).contains(&kept), "{kept}");
+}
+
+#[test]
+fn upg_1_no_stay_leaves_while_the_first_release_runs() {
+    let mut harness = full();
+    harness.form = Some(RecordForm::First);
+    let admitted = stay_changed("new", 1, vec![movement(MovementKind::Admit, 0, "MED1^R2^B1")]);
+    assert!(harness.decide(admitted.clone()).is_err(), "it is full, as it is for that release");
+    harness.form = Some(RecordForm::Second);
+    assert!(matches!(harness.run(admitted).events[0], Event::StaysLeft { .. }));
 }

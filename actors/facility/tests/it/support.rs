@@ -1,6 +1,6 @@
 //! A facility without a runtime: decides, folds, and can replay its journal (DET-1).
 
-use actors_core::{Context, Decision, Entity, Rejection};
+use actors_core::{Context, Decision, Entity, RecordForm, Rejection};
 use actors_facility::command::{BedBoard, Census, Read, Reply};
 use actors_facility::past::Past;
 use actors_facility::{Command, Event, Facility, State, state};
@@ -57,6 +57,7 @@ pub(crate) struct Harness {
     pub(crate) state: State,
     pub(crate) journal: Vec<Event>,
     pub(crate) purpose: Option<&'static str>,
+    pub(crate) form: Option<RecordForm>,
 }
 
 impl Harness {
@@ -73,7 +74,8 @@ impl Harness {
             message: None,
             sequence: self.journal.len() as u64,
         };
-        let decision = Facility::decide(&self.state, &context, command)?;
+        let form = self.form.unwrap_or(RecordForm::NEWEST);
+        let decision = Facility::decide_in_form(&self.state, &context, command, form)?;
         for event in &decision.events {
             Facility::evolve(&mut self.state, event);
             self.journal.push(event.clone());

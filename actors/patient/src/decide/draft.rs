@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors_core::{Context, Effect, IndexEntry, LoadCount, Notice};
+use actors_core::{Context, Effect, IndexEntry, LoadCount, Notice, RecordForm};
 use schema_types::clinical::{
     EncounterClass, Location, Movement, Observation, ResourceKey, ResourceMeta,
 };
@@ -32,6 +32,8 @@ use crate::view::{Changed, Timeline, View};
 pub(super) struct Draft<'a> {
     pub(super) base: &'a State,
     pub(super) context: &'a Context<'a>,
+    /// What may be written (UPG-1).
+    pub(super) form: RecordForm,
     /// The parts that changed so far; what is copied on demand is reached by accessors.
     work: State,
     copied: Copied,
@@ -54,7 +56,7 @@ struct Copied {
 }
 
 impl<'a> Draft<'a> {
-    pub(super) fn new(base: &'a State, context: &'a Context<'a>) -> Self {
+    pub(super) fn new(base: &'a State, context: &'a Context<'a>, form: RecordForm) -> Self {
         let work = State {
             registration: base.registration,
             observations_total: base.observations_total,
@@ -66,6 +68,7 @@ impl<'a> Draft<'a> {
         Self {
             base,
             context,
+            form,
             work,
             copied: Copied::default(),
             measures: Vec::new(),

@@ -2,6 +2,7 @@
 //! `AA`): one alert per code (PAT-2), ended by a later result without such a flag. Values of known
 //! measures are judged in [`super::critical`].
 
+use actors_core::RecordForm;
 use schema_types::Decimal;
 use schema_types::clinical::{Code, Observation, ObservationStatus, ObservationValue};
 use schema_types::ids::ObservationId;
@@ -56,6 +57,9 @@ fn name_of(code: &Code) -> String {
 }
 
 pub(super) fn judge(draft: &mut Draft<'_>, results: Vec<Flagged>) {
+    if draft.form < RecordForm::Second {
+        return;
+    }
     for result in results {
         let Flagged { condition, observation, observed_at, trigger, is_critical, .. } = result;
         let open = draft.alerts().get(&condition);

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::Notice;
+use actors_core::{Notice, RecordForm};
 use schema_types::clinical::{Movement, ResourceKey, VisitName};
 use schema_types::ids::{EncounterId, EntityId};
 use schema_types::patient::{KeptPlan, Link, PatientNotice};
@@ -50,6 +50,9 @@ pub(super) fn tell_survivor(draft: &mut Draft<'_>) {
 }
 
 fn pass_on(draft: &mut Draft<'_>, into: &EntityId, parts: Parts) {
+    if draft.form < RecordForm::Second {
+        return;
+    }
     let Parts { stays, mut devices, mut plans } = parts;
     let mut stays = stays.into_iter().peekable();
     while stays.peek().is_some() || devices.is_some() || plans.is_some() {

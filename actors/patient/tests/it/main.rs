@@ -8,6 +8,7 @@ mod adt;
 mod alerts;
 mod answers;
 mod erase;
+mod forms;
 mod links;
 mod matching;
 mod monitoring;

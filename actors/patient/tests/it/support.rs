@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use actors_core::{AuditNote, Context, Effect, Entity, IndexEntry, Notice, Rejection};
+use actors_core::{AuditNote, Context, Effect, Entity, IndexEntry, Notice, RecordForm, Rejection};
 use actors_patient::command::{ObservationReport, Reply};
 use actors_patient::person::person_at;
 use actors_patient::validate::validate;
@@ -71,13 +71,15 @@ pub(crate) struct World {
     pub(crate) records: BTreeMap<EntityId, Record>,
     pub(crate) now: Timestamp,
     pub(crate) purpose: &'static str,
+    pub(crate) form: RecordForm,
     /// Notices between patients that are under way: sender, receiver and what it says.
     pub(crate) outbox: VecDeque<(EntityId, EntityId, Notice)>,
 }
 
 impl World {
     pub(crate) fn new() -> Self {
-        Self { records: BTreeMap::new(), now: minute(0), purpose: "TREAT", outbox: VecDeque::new() }
+        let (records, outbox) = (BTreeMap::new(), VecDeque::new());
+        Self { records, now: minute(0), purpose: "TREAT", form: RecordForm::NEWEST, outbox }
     }
 
     pub(crate) fn state(&self, id: &EntityId) -> State {
@@ -97,8 +99,8 @@ impl World {
             message: None,
             sequence: u64::try_from(record.journal.len()).unwrap(),
         };
-        let again = Patient::decide(&record.state, &context, command.clone());
-        let decision = Patient::decide(&record.state, &context, command)?;
+        let again = Patient::decide_in_form(&record.state, &context, command.clone(), self.form);
+        let decision = Patient::decide_in_form(&record.state, &context, command, self.form)?;
         let again = again.expect("the same decision");
         assert_eq!((&again.events, &again.effects), (&decision.events, &decision.effects), "pure");
         for event in &decision.events {

@@ -116,7 +116,7 @@ impl Group {
 
     async fn prepare_anywhere<E: HostedEntity>(
         &mut self,
-        envelope: Envelope<E::Command>,
+        mut envelope: Envelope<E::Command>,
         attachments: Attachments,
     ) -> Result<Member<E::Reply>, SubmitError> {
         let node = Arc::clone(&self.node);
@@ -124,6 +124,7 @@ impl Group {
             return Err(SubmitError::ShuttingDown);
         }
         check_names(&envelope.header)?;
+        node.core.put_in_form::<E>(&mut envelope.command)?;
         let entity = envelope.header.entity.clone();
         if self.last.as_ref().is_some_and(|last| *last >= entity) {
             return Err(SubmitError::Precondition);

@@ -6,6 +6,7 @@
 //! the load without a timer. A failed transaction discards every unit behind it that was decided
 //! on the same speculative state.
 
+mod batch_time;
 mod presence;
 mod queue;
 mod settling;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use actors_store::{
     CommitError, CommitLane, CommitRequest, Committed, KeyRange, Store, keys, keys::Family,
 };
+use batch_time::BatchTime;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::stream::{FuturesOrdered, StreamExt};
@@ -38,8 +40,8 @@ use crate::commit::ownership::{Fence, HeldShard, Ownership};
 use crate::commit::shards::Served;
 use crate::commit::unit::{CommitFailure, Unit, Work};
 use crate::limits::{
-    BATCH_BYTES_WANTED_MAX, BATCH_SHARE_DIVISOR, BATCH_UNITS_FEW, BATCH_UNITS_MAX,
-    COMMIT_QUEUE_UNITS_MAX, COMMITS_IN_FLIGHT_MAX,
+    BATCH_BYTES_WANTED_MAX, BATCH_SHARE_DIVISOR, BATCH_UNITS_FEW, COMMIT_QUEUE_UNITS_MAX,
+    COMMITS_IN_FLIGHT_MAX,
 };
 use crate::metrics::Metrics;
 
@@ -74,6 +76,8 @@ struct Ended {
     counted: Vec<(ShardId, bool)>,
     /// It said what was read, and nothing else.
     only_reads: bool,
+    /// When it went to the store, by the monotonic clock.
+    began_micros: u64,
     result: Result<Committed, CommitError>,
 }
 
@@ -87,6 +91,7 @@ struct Pipeline {
     queue: mpsc::Receiver<Request>,
     waiting: VecDeque<Work>,
     in_flight: InFlight,
+    batch_time: BatchTime,
     /// What each batch in flight made of keys that preconditions may ask about, oldest first.
     written: VecDeque<Presence>,
     /// Families of which preconditions ask about rows that others write.
@@ -113,6 +118,7 @@ pub(crate) async fn run(parts: CommitterParts, queue: mpsc::Receiver<Request>) {
         queue,
         waiting: VecDeque::new(),
         in_flight: FuturesOrdered::new(),
+        batch_time: BatchTime::default(),
         written: VecDeque::new(),
         followed: [Family::Timer, Family::Outbox].map(keys::family_range),
         generation,
@@ -196,7 +202,12 @@ impl Pipeline {
     fn wanted(&self) -> usize {
         let in_flight = self.parts.admission.in_flight();
         let few = BATCH_UNITS_FEW.min(in_flight / 2);
-        (in_flight / BATCH_SHARE_DIVISOR).max(few).clamp(1, self.parts.batch_units_max)
+        (in_flight / BATCH_SHARE_DIVISOR).max(few).clamp(1, self.units_max())
+    }
+
+    /// Units of one transaction at most.
+    fn units_max(&self) -> usize {
+        self.parts.batch_units_max.min(self.batch_time.units_max())
     }
 
     /// Lets those who are about to hand in a unit do so first: yields until enough wait or a turn
@@ -221,7 +232,7 @@ impl Pipeline {
 
     /// Takes what fits one transaction: at least one work, then up to the wanted size.
     fn take_batch(&mut self) -> Vec<Work> {
-        let most = self.parts.batch_units_max.min(BATCH_UNITS_MAX);
+        let most = self.units_max();
         let wanted = squeezed("batch-bytes", BATCH_BYTES_WANTED_MAX, 1_024);
         let is_full = self.parts.metrics.store_is_full.get() > 0;
         let (mut count, mut bytes, mut reads) = (0, 0, false);
@@ -363,19 +374,20 @@ impl Pipeline {
         parts.logs.adopt(audit);
         let commit = parts.metrics.timed(&parts.clock, parts.store.commit(request));
         self.written.push_back(present);
-        self.in_flight.push_back(
-            commit
-                .map(move |result| Ended { units: accepted, audited, counted, only_reads, result })
-                .boxed(),
-        );
+        let (units, began_micros) = (accepted, parts.clock.monotonic_micros());
+        let ended =
+            move |result| Ended { units, audited, counted, only_reads, began_micros, result };
+        self.in_flight.push_back(commit.map(ended).boxed());
     }
 
     fn settle(&mut self, ended: Ended) {
-        let Ended { units, audited, counted, only_reads, result } = ended;
+        let Ended { units, audited, counted, only_reads, began_micros, result } = ended;
         self.written.pop_front();
         shortage::note(&self.parts.metrics, &result, only_reads);
         match result {
             Ok(committed) => {
+                let now_micros = self.parts.clock.monotonic_micros();
+                self.batch_time.note(units.len(), (began_micros, now_micros));
                 self.parts.metrics.audit_records.add(audited);
                 let by_shard = &self.parts.metrics.by_shard;
                 counted.into_iter().for_each(|(shard, changes)| by_shard.count(shard, changes));

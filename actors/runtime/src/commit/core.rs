@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use actors_core::{Entity, RecordForm};
 use actors_store::{Mutation, Store};
 use bytes::Bytes;
 use node_env::Clock;
@@ -13,6 +14,7 @@ use tokio::sync::oneshot;
 
 use crate::commit::admission::{Admission, Permit, Urgency};
 use crate::commit::committer::CommitterHandle;
+use crate::commit::form_barrier::FormBarrier;
 use crate::commit::lifecycle::Lifecycle;
 use crate::commit::marks::{Marks, Renewal};
 use crate::commit::outbox_queue::OutboxQueue;
@@ -41,6 +43,7 @@ pub(crate) struct Core {
     pub(crate) outbox: OutboxQueue,
     /// The generation of rows by time.
     pub(crate) generation: Generation,
+    pub(crate) barrier: FormBarrier,
 }
 
 impl Core {
@@ -62,6 +65,20 @@ impl Core {
     pub(crate) fn shard_of(&self, entity: &EntityId) -> Result<ShardId, SubmitError> {
         let shard = self.served.shard_of(entity.hash());
         shard.ok_or(SubmitError::NotServed { shard: None })
+    }
+
+    /// Words a command so that every node that may get it understands it (UPG-1).
+    ///
+    /// # Errors
+    /// [`SubmitError::Rejected`] when it has to wait for the end of an upgrade.
+    pub(crate) fn put_in_form<E: Entity>(
+        &self,
+        command: &mut E::Command,
+    ) -> Result<(), SubmitError> {
+        match self.barrier.form() {
+            RecordForm::NEWEST => Ok(()),
+            form @ (RecordForm::First | RecordForm::Second) => Ok(E::put_in_form(command, form)?),
+        }
     }
 
     /// Admits a command to the node (LIM-1).

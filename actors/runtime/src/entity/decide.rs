@@ -233,7 +233,8 @@ impl<E: Entity> Decider<E> {
             false => None,
         };
         let command = self.with_labels_kept(node, &header, command);
-        let decided = E::decide(withheld.as_ref().unwrap_or(&self.state), &context, command);
+        let state = withheld.as_ref().unwrap_or(&self.state);
+        let decided = E::decide_in_form(state, &context, command, node.core.barrier.form());
         // Also before a rejection: it would tell what there is.
         let note = decided.as_ref().map_or_else(|rejection| &rejection.audit, |one| &one.audit);
         if consent_change != ConsentChange::Only

@@ -105,6 +105,19 @@ pub async fn with_open_alerts(
     scan(snapshot, tenant, prefix, 0, (after, limit)).await
 }
 
+/// Whether an entity is one of these.
+///
+/// # Errors
+/// [`SubmitError`] when the store cannot be read.
+pub async fn has_open_alerts(
+    snapshot: &dyn Snapshot,
+    entity: &EntityId,
+) -> Result<bool, SubmitError> {
+    let row = keys::index("open-alerts", entity.tenant().as_str());
+    let row = row.unsigned(u64::from(entity.kind().number())).text(entity.key()).finish();
+    Ok(snapshot.get(&row).await?.is_some())
+}
+
 /// Known entities of a kind.
 ///
 /// # Errors

@@ -35,7 +35,7 @@ impl Runtime {
     /// [`SubmitError`]; see its variants for what is known about the effect.
     pub async fn submit<E: HostedEntity>(
         &self,
-        envelope: Envelope<E::Command>,
+        mut envelope: Envelope<E::Command>,
         attachments: Attachments,
     ) -> Result<Outcome<E::Reply>, SubmitError> {
         let core = &self.node.core;
@@ -43,6 +43,7 @@ impl Runtime {
             return Err(SubmitError::ShuttingDown);
         }
         check_names(&envelope.header)?;
+        core.put_in_form::<E>(&mut envelope.command)?;
         let permit = core.admit(attachments.urgency)?;
         let pending = PendingCommand::<E>::new(envelope, attachments, Some(permit));
         match trace::child(Operation::Submit) {

@@ -86,6 +86,8 @@ pub struct ClusterConfig {
     pub peer: SocketAddr,
     /// Where other nodes reach its Raft log.
     pub raft: SocketAddr,
+    /// The name or address under which they reach both, where that is not the one listened on.
+    pub host: Option<String>,
     /// How connections between nodes are protected.
     pub security: PeerSecurity,
     /// Voters of the control plane that the leader strives for: 1, 3 or 5. Default 3.
@@ -122,12 +124,22 @@ impl ClusterConfig {
             zone: "default".to_owned(),
             peer,
             raft,
+            host: None,
             security: PeerSecurity::InsecureDevelopment,
             voters_max: 3,
             timeouts: Timeouts::default(),
             balances: true,
             drain_ms: 20_000,
             drill: None,
+        }
+    }
+
+    /// What other nodes are told of an address that this one listens on.
+    pub(crate) fn told(&self, address: SocketAddr) -> String {
+        match &self.host {
+            Some(host) if host.contains(':') => format!("[{host}]:{}", address.port()),
+            Some(host) => format!("{host}:{}", address.port()),
+            None => address.to_string(),
         }
     }
 }

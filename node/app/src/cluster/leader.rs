@@ -18,6 +18,7 @@ use tokio::sync::watch;
 use super::control::Control;
 use super::lease::{LeaseObserver, WatchedLease};
 use super::loads::Loads;
+use super::upgrade;
 
 /// How often the leader looks, milliseconds.
 const LOOK_MS: u64 = 100;
@@ -209,10 +210,12 @@ impl Leader {
                     state.nodes().values().filter(|node| node.life != NodeLifecycle::Left);
                 staying.into_iter().all(|node| node.spec.features.contains(feature))
             };
-            let supported = Feature::supported().into_iter();
-            let wanted = supported.filter(|feature| !state.is_active(*feature) && has(feature));
-            wanted.collect::<Vec<_>>()
+            upgrade::waiting(state).into_iter().filter(has).collect::<Vec<_>>()
         });
+        // A store that does not say whether the way back is to stay open leaves it open.
+        if missing.is_empty() || upgrade::is_held(&*self.parts.store).await != Ok(false) {
+            return;
+        }
         for feature in missing {
             self.propose(Command::ActivateFeature(feature)).await;
         }

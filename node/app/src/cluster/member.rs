@@ -2,6 +2,7 @@
 
 mod forming;
 mod leaving;
+mod readiness;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -100,6 +101,8 @@ impl Member {
         let node = identity.node();
         let plane = control_plane(&environment, &data, &config, &identity).await?;
         let control = Control::new(plane, Arc::clone(&environment.clock));
+        let common = control.clone();
+        runtime.hold_form_by(Box::new(move || common.read(super::upgrade::common_form)));
         let router = Router::new(node);
         let (observer, renewals) =
             (Arc::new(LeaseObserver::default()), Arc::new(AtomicU64::new(0)));
@@ -159,6 +162,7 @@ impl Member {
             identity: self.identity.clone(),
             observer: Arc::clone(&self.shared.observer),
             neighbours: Arc::clone(&self.neighbours),
+            store: Arc::clone(&self.shared.store),
         })
     }
 
@@ -289,7 +293,7 @@ async fn control_plane(
     let options = Options {
         cluster: identity.cluster()?,
         node: identity.node(),
-        address: config.raft.to_string(),
+        address: config.told(config.raft),
         directory: data.join(RAFT_FOLDER),
         config: consensus_raft::Config::default(),
     };
@@ -334,7 +338,11 @@ async fn live(
         match join_cluster(&shared, spec).await {
             // The lease waits for nothing else.
             Ok(incarnation) => {
-                tokio::join!(renew(&shared, incarnation), shared.note_audit_keys());
+                tokio::join!(
+                    renew(&shared, incarnation),
+                    shared.note_audit_keys(),
+                    readiness::keep(&shared)
+                );
             }
             Err(reason) => shared.fail(reason),
         }
@@ -449,7 +457,7 @@ impl MemberShared {
         }
     }
 
-    /// Looks at the leases that count, and says whether this node is ready.
+    /// Looks at the leases that count, and whether this node has left.
     async fn look(&self) {
         let (watched, own) = self.control.read(|state| {
             let nodes = state.nodes().iter();
@@ -466,11 +474,5 @@ impl MemberShared {
             let farewell = self.farewell.lock().unwrap_or_else(PoisonError::into_inner).take();
             farewell.into_iter().for_each(|say| say());
         }
-        self.status.set_waiting(match own {
-            Some(NodeState::Up) => None,
-            Some(NodeState::Draining) => Some("the node is being drained".to_owned()),
-            Some(state) => Some(format!("the node is {} in its cluster", state.name())),
-            None => Some("the node is not in its cluster yet".to_owned()),
-        });
     }
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use actors_audit::SignedTreeHead;
+use actors_store::Store;
 use consensus_control::command::{PolicyChange, TenantChange};
 use consensus_control::registry::TenantStanding;
 use consensus_control::{Answer, Blob, Command, Digest32, Drain, Feature, Holding, NodeLifecycle};
@@ -22,6 +24,10 @@ use super::leader::Leader;
 use super::lease::LeaseObserver;
 use super::neighbours::{PeerReports, SelfReport};
 use super::shown::{self, ClusterView};
+use super::upgrade;
+
+/// How long the store may take to say whether an upgrade is held.
+const HELD_LOOK_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// How operators name what becomes of an organisation.
 const STANDINGS: [(&str, TenantStanding); 3] = [
@@ -49,6 +55,7 @@ pub(crate) struct Operations {
     pub(crate) identity: Identity,
     pub(crate) observer: Arc<LeaseObserver>,
     pub(crate) neighbours: Arc<PeerReports>,
+    pub(crate) store: Arc<dyn Store>,
 }
 
 impl From<ProposalRefused> for ApiError {
@@ -95,6 +102,21 @@ impl Operations {
             .map_err(|_| ApiError::new(ErrorCode::ClusterRefused, "no id was given"))
     }
 
+    /// Activates what waits; no node may be of an earlier release any more.
+    async fn finish_upgrade(&self) -> Result<Value, ApiError> {
+        let (waiting, lagging) =
+            self.control.read(|state| (upgrade::waiting(state), upgrade::lagging(state)));
+        if !lagging.is_empty() {
+            let reason = format!("an earlier release still runs on {}", lagging.join(", "));
+            return Err(ApiError::new(ErrorCode::ClusterRefused, reason));
+        }
+        upgrade::set_held(&*self.store, false).await?;
+        for feature in waiting {
+            self.control.propose(Command::ActivateFeature(feature)).await?;
+        }
+        Ok(answered(Answer::Done))
+    }
+
     fn split_point(&self, shard: u16, at: Option<u64>) -> Result<u64, ApiError> {
         let middle = || {
             let range = self
@@ -127,8 +149,10 @@ impl Operations {
 
     async fn command(&self, operation: ClusterOperation) -> Result<Command, ApiError> {
         Ok(match operation {
-            ClusterOperation::Join(_) => {
-                return Err(ApiError::bad_request("joining is no command"));
+            ClusterOperation::Join(_)
+            | ClusterOperation::HoldUpgrade
+            | ClusterOperation::FinishUpgrade => {
+                return Err(ApiError::bad_request("that is no command of the control plane"));
             }
             ClusterOperation::Drain { node, is_for_good } => {
                 let drain = if is_for_good { Drain::ForGood } else { Drain::ForRestart };
@@ -245,12 +269,22 @@ impl ClusterOperations for Operations {
                     .control
                     .read(|state| shown::raft(&status, |node| self.leader.is_alive(state, node))),
             };
+            // Operators look here when the store is gone, too.
+            let is_held = tokio::time::timeout(HELD_LOOK_TIME_MAX, upgrade::is_held(&*self.store));
+            let is_held = is_held.await.ok().and_then(Result::ok);
             self.control.plane.read(|ControlMachine { state, story, .. }| {
+                let waiting: Vec<_> =
+                    upgrade::waiting(state).iter().map(Feature::to_string).collect();
                 let features = state.features().iter().map(ToString::to_string);
                 json!({
                     "raft": raft,
                     "map_revision": state.map_revision(),
                     "features": features.collect::<Vec<String>>(),
+                    "upgrade": {
+                        "waiting": waiting,
+                        "lagging": upgrade::lagging(state),
+                        "held": is_held,
+                    },
                     "leads_here": self.leader.plan().is_some(),
                     "reasons": reasons,
                     "moves_at_once_max": self.leader.moves_at_once_max(),
@@ -264,6 +298,13 @@ impl ClusterOperations for Operations {
         Box::pin(async move {
             if let ClusterOperation::Join(request) = operation {
                 return self.join(request).await;
+            }
+            if operation == ClusterOperation::FinishUpgrade {
+                return self.finish_upgrade().await;
+            }
+            if operation == ClusterOperation::HoldUpgrade {
+                upgrade::set_held(&*self.store, true).await?;
+                return Ok(answered(Answer::Done));
             }
             let command = self.command(operation).await?;
             Ok(answered(self.control.propose(command).await?))

@@ -1,12 +1,20 @@
 //! Nodes as a cluster: any node takes any message, nodes come and go, and operators are answered.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use actors_runtime::trail;
-use node_app::NodeError;
+use futures::future::BoxFuture;
+use node_app::cluster::{ClusterConfig, Join, JoinError, Membership};
+use node_app::sealing::GivenRoot;
+use node_app::{NodeConfig, NodeError, assemble};
 use node_ingest::hl7::Disposition;
 use node_ingest::operations::ClusterOperation;
 use schema_types::error_code::ErrorCode;
+use serde_json::Value;
 
-use crate::cluster_world::{Cluster, Setting, until};
+use crate::cluster_world::{Cluster, Setting, free_address, until};
+use crate::world::{DATA, World};
 
 const fn plain(_: &mut Setting) {}
 
@@ -146,4 +154,25 @@ fn a_fresh_disk_is_a_new_node_and_a_taken_name_is_refused() {
     let ids: Vec<_> =
         nodes.iter().map(|node| (node["id"].as_u64(), node["state"].clone())).collect();
     assert_eq!(ids, [(Some(1), "up".into()), (Some(2), "left".into()), (Some(3), "up".into())]);
+}
+
+#[tokio::test]
+async fn a_node_that_its_store_refuses_has_taken_no_name() {
+    struct Asked(AtomicBool);
+    impl Join for Asked {
+        fn ask(&self, _request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {
+            self.0.store(true, Ordering::Relaxed);
+            Box::pin(async { Err(JoinError { reason: String::new(), may_repeat: false }) })
+        }
+    }
+    let (world, asked) = (World::new(1), Arc::new(Asked(AtomicBool::new(false))));
+    world.start().await.unwrap().stop().await;
+    let membership = Membership::Join(Arc::clone(&asked) as Arc<dyn Join>);
+    let cluster = Some(ClusterConfig::new(membership, free_address(), free_address()));
+    let root_key = Some(GivenRoot::file(&world.means(), "/missing.key".as_ref()));
+    let config = NodeConfig { cluster, root_key, ..NodeConfig::new(DATA) };
+    let refused = assemble(world.environment(), config).await.err().unwrap();
+    assert_eq!(refused.code(), ErrorCode::KeysRefused);
+    assert!(refused.to_string().contains("--root-key"), "{refused}");
+    assert!(!asked.0.load(Ordering::Relaxed));
 }

@@ -1,19 +1,22 @@
-//! PHI-1 and KEY-1 on nodes whose data are in FoundationDB, the keyring too.
+//! PHI-1 and KEY-1 on nodes whose data are in FoundationDB, the keyring too; and what its
+//! runbook says of backups and of a lost region.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use actors_patient::command::{Command, Reply};
+use actors_runtime::trail;
 use actors_store::Store;
 use node_app::sealing::{DiskAndRng, GivenRoot, OpenedStore, open_shared};
 use node_app::{GivenStore, Node, NodeConfig, NodeError, StoreConfig, assemble};
 use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_store_fdb::model::Cluster;
-use node_store_fdb::{Environment, FdbConfig, FdbStore};
+use node_ingest::hl7::{self, Disposition};
+use node_store_fdb::model::{Cluster, Mishap};
+use node_store_fdb::{Code, Environment, FdbConfig, FdbStore};
 use schema_types::error_code::ErrorCode;
 
 use crate::sealed::{SECRETS, ask, fill, observations};
-use crate::world::{START, World};
+use crate::world::{START, World, caller, result};
 
 /// A cluster with what its nodes have in common.
 struct Common {
@@ -78,6 +81,94 @@ async fn an_erased_patient_is_nowhere_in_foundationdb_key_1() {
     let node = start(&World::new(62), &there.port).await;
     assert_eq!(observations(&node).await, None, "another node, which was there before");
     node.stop().await;
+}
+
+/// What the keys of the keyring begin with, as the runbook has it.
+fn keyring_prefix() -> Vec<u8> {
+    let page = include_str!("../../../../deploy/runbooks/foundationdb.md");
+    let written = page.lines().find_map(|line| line.strip_prefix("KEYRING='")).unwrap();
+    let mut parts = written.trim_end_matches('\'').split("\\x");
+    let mut prefix = parts.next().unwrap().as_bytes().to_vec();
+    for part in parts {
+        prefix.push(u8::from_str_radix(&part[..2], 16).unwrap());
+        prefix.extend_from_slice(&part.as_bytes()[2..]);
+    }
+    prefix
+}
+
+async fn take(node: &Node, control_id: &str, minute: u32) -> Disposition {
+    let raw = result("kept", control_id, minute);
+    hl7::receive(node.gateway(), &caller(), &raw, "mllp").await.disposition
+}
+
+async fn audit_verifies(node: &Node) -> bool {
+    let runtime = &node.gateway().runtime;
+    let (snapshot, keys) = (runtime.snapshot().await.unwrap(), runtime.audit_public_keys());
+    let mut verifies = true;
+    for shard in trail::shards(&*snapshot).await.unwrap() {
+        verifies &= trail::verify_shard(&*snapshot, shard, &keys, &[]).await.unwrap().ok;
+    }
+    verifies
+}
+
+#[tokio::test]
+async fn a_backup_is_restored_into_another_cluster_and_the_newest_keyring_keeps_an_erasure_key_1() {
+    let (common, world) = (Common::new(66), World::new(66));
+    let node =
+        start(&world, &common.open(1, Some(common.root("/root.key"))).await.unwrap().port).await;
+    fill(&node).await;
+    assert_eq!(take(&node, "K1", 1).await, Disposition::Accepted);
+    let backup = common.cluster.dump();
+    assert_eq!(take(&node, "K2", 2).await, Disposition::Accepted);
+    ask(&node, Command::Erase).await.unwrap();
+    node.stop().await;
+
+    let prefix = keyring_prefix();
+    for (keyring_of, erased) in [(backup.clone(), Some(1)), (common.cluster.dump(), None)] {
+        // Its versions are lower than those that the rows were written at.
+        let other = Common::new(67);
+        other.cluster.load(backup.iter().filter(|(key, _)| !key.starts_with(&prefix)).cloned());
+        other.cluster.load(keyring_of.into_iter().filter(|(key, _)| key.starts_with(&prefix)));
+        let opened = other.open(2, Some(common.root("/root.key"))).await.unwrap();
+        let world = World { disk: world.disk.fork(1), clock: Arc::clone(&world.clock) };
+        let node = start(&world, &opened.port).await;
+        assert_eq!(observations(&node).await, erased);
+        assert_eq!(take(&node, "K1", 1).await, Disposition::Duplicate);
+        assert_eq!(take(&node, "K2", 2).await, Disposition::Accepted, "it came after the backup");
+        assert!(audit_verifies(&node).await);
+        node.stop().await;
+    }
+}
+
+/// To a client, a change of regions is a silence, commits of unknown outcome, and a recovery.
+#[tokio::test]
+async fn a_node_goes_on_when_another_region_takes_over_ack_1_once_1() {
+    let unknown = Code::COMMIT_UNKNOWN_RESULT;
+    for mishap in [Mishap::Landed(unknown), Mishap::Lost(unknown), Mishap::Late(unknown)] {
+        let (common, world) = (Common::new(68), World::new(68));
+        let opened = common.open(1, Some(common.root("/root.key"))).await.unwrap();
+        let node = start(&world, &opened.port).await;
+        assert_eq!(take(&node, "K1", 1).await, Disposition::Accepted);
+        common.cluster.set_out(true);
+        let taking_over = async {
+            tokio::task::yield_now().await;
+            common.cluster.recover();
+            (0..3).for_each(|_| common.cluster.mishap(mishap));
+            common.cluster.set_out(false);
+        };
+        let (mut answer, ()) = tokio::join!(take(&node, "K2", 2), taking_over);
+        common.cluster.deliver_late();
+        if answer != Disposition::Accepted {
+            answer = take(&node, "K2", 2).await;
+        }
+        assert!(matches!(answer, Disposition::Accepted | Disposition::Duplicate), "{answer:?}");
+        let patient = node.gateway().patient("H.kept");
+        let read = Command::Read(actors_patient::command::Read::State);
+        let state = node.gateway().ask::<actors_patient::Patient>(&caller(), patient, read).await;
+        assert!(matches!(state, Ok(Reply::State(state)) if state.observations_total == 2));
+        assert!(audit_verifies(&node).await, "{mishap:?}");
+        node.stop().await;
+    }
 }
 
 #[tokio::test]

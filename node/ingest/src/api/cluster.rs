@@ -193,6 +193,24 @@ async fn control(app: &App, asked: &RequestHead) -> ApiResult {
     Ok(cluster(app)?.control().await)
 }
 
+/// `POST /api/v1/control/hold-upgrade`.
+pub(crate) async fn post_hold_upgrade(
+    State(app): AppState,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    operate(&app, &asked, body, |_| Ok(ClusterOperation::HoldUpgrade)).await
+}
+
+/// `POST /api/v1/control/finish-upgrade`.
+pub(crate) async fn post_finish_upgrade(
+    State(app): AppState,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    operate(&app, &asked, body, |_| Ok(ClusterOperation::FinishUpgrade)).await
+}
+
 /// `POST /api/v1/nodes`: a new node asks for its id.
 pub(crate) async fn post_node(State(app): AppState, asked: RequestHead, body: Body) -> Response {
     operate(&app, &asked, body, |posted| Ok(ClusterOperation::Join(posted.body.clone()))).await

@@ -1,11 +1,13 @@
 //! Resources that earlier versions stored without the rows of `found`: those are made in the
 //! background when somebody searches. Until all are there no search over many records is answered,
-//! for it would leave out what is there.
+//! for it would leave out what is there. What nodes of such a version store beside this one gets
+//! its rows before each search (UPG-1).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use actors_runtime::{SubmitError, found as rows_of, found_people, older};
+use actors_core::RecordForm;
+use actors_runtime::{SubmitError, found as rows_of, found_people, older, older_writers};
 use bytes::Bytes;
 use schema_types::ids::EntityId;
 use schema_wire::journal::StoredResource;
@@ -14,7 +16,7 @@ use super::{found, stored};
 use crate::error::ApiError;
 use crate::gateway::Gateway;
 use crate::http::limits::RETRY_AFTER_MS;
-use crate::limits::FILL_WAIT_MS;
+use crate::limits::{CATCH_UP_WAIT_MS, FILL_WAIT_MS, OLDER_WRITERS_LOOK_MS};
 
 /// Whether rows are being made.
 static FILLING: AtomicBool = AtomicBool::new(false);
@@ -29,7 +31,15 @@ impl Drop for Filling {
 }
 
 async fn has_all(gateway: &Gateway) -> Result<bool, SubmitError> {
-    let snapshot = gateway.runtime.snapshot().await?;
+    let mut snapshot = gateway.runtime.snapshot().await?;
+    if older_writers::are_followed(&*snapshot).await? {
+        let caught_up = Box::pin(older_writers::catch_up(&gateway.runtime, &rows));
+        match tokio::time::timeout(Duration::from_millis(CATCH_UP_WAIT_MS), caught_up).await {
+            Ok(caught_up) => caught_up?,
+            Err(_) => return Ok(false),
+        }
+        snapshot = gateway.runtime.snapshot().await?;
+    }
     Ok(rows_of::is_complete(&*snapshot).await? && found_people::is_complete(&*snapshot).await?)
 }
 
@@ -64,4 +74,33 @@ pub(super) async fn complete(gateway: &Gateway) -> Result<(), ApiError> {
         return Ok(());
     }
     Err(ApiError::overloaded("older data is being made ready for searches", RETRY_AFTER_MS))
+}
+
+/// Follows what nodes of an earlier version store, until there are none any more.
+pub async fn follow_older_writers(gateway: &Gateway) {
+    loop {
+        match follow_once(gateway).await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(error) => {
+                tracing::warn!(code = %error.code(), "what older nodes store lags behind")
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(OLDER_WRITERS_LOOK_MS)).await;
+    }
+}
+
+/// Whether it is over.
+async fn follow_once(gateway: &Gateway) -> Result<bool, SubmitError> {
+    let runtime = &gateway.runtime;
+    // Before the logs are read: nothing older is written behind it.
+    let is_over = runtime.record_form() == RecordForm::NEWEST;
+    if !older_writers::are_followed(&*runtime.snapshot().await?).await? {
+        return Ok(is_over);
+    }
+    older_writers::catch_up(runtime, &rows).await?;
+    if is_over {
+        older_writers::end(runtime).await?;
+    }
+    Ok(false)
 }

@@ -1,22 +1,27 @@
 //! `medulla backup` and `medulla restore`.
 
+mod follow;
+
 use std::path::{Path, PathBuf};
 
-use node_app::backup::{self, BackedUp};
+use chrono::{DateTime, SecondsFormat};
+use node_app::backup::{self, BackedUp, Replayed};
 use node_app::sealing::ROOT_KEY_FILE;
 use node_env::Clock;
 use node_env::real::RealClock;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::audit::offline_json;
 use super::keys::RootKeyArguments;
 use crate::failure::Failure;
 use crate::screen::Screen;
+use crate::when;
 
 /// Copy a data directory while its node runs, and read the copy
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Example:\n  medulla backup --data ./medulla-data --out ./backup-1\n  \
-    medulla backup --data ./medulla-data --out ./backup-1 --keys-only\n\n\
+    medulla backup --data ./medulla-data --out ./backup-1 --keys-only\n  \
+    medulla backup --follow --data ./medulla-data --out ./backup-2\n\n\
     A backup is encrypted as the data are and has no root key in it: keep that on another medium.\n\
     An erasure and `medulla keys renew` change the root key; a backup made before opens with the\n\
     one of its time. After an erasure --keys-only puts the present keys into it, so that it opens\n\
@@ -31,6 +36,10 @@ pub(crate) struct BackupArguments {
     /// Put the present keys into an older backup of the same data
     #[arg(long)]
     keys_only: bool,
+    /// Go on until it is ended: add what the store logs, twice a second, and its keys when they
+    /// change. Such a backup can be restored to any time, and followed again after a break
+    #[arg(long, conflicts_with = "keys_only")]
+    follow: bool,
     #[command(flatten)]
     root_key: RootKeyArguments,
 }
@@ -50,14 +59,21 @@ pub(crate) struct RestoreArguments {
     /// Delete it again: only see that the backup can be restored, and how long that takes
     #[arg(long = "try")]
     is_trial: bool,
+    /// Leave out all that was stored after this time, for example '2026-01-31 08:00' or '2h ago';
+    /// for a backup that was made with --follow [default: all that it has]
+    #[arg(long, value_name = "T", value_parser = when::argument)]
+    until: Option<String>,
     #[command(flatten)]
     root_key: RootKeyArguments,
 }
 
 /// Runs `medulla backup`.
 pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Result<(), Failure> {
-    let BackupArguments { data, out, keys_only, root_key } = arguments;
+    let BackupArguments { data, out, keys_only, follow, root_key } = arguments;
     let directory = root_key.directory(&data)?;
+    if follow {
+        return follow::run(&directory, &out, screen).await;
+    }
     if keys_only {
         if !out.is_dir() {
             return Err(Failure::usage(format!("there is no backup {}", out.display())));
@@ -69,7 +85,7 @@ pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Resul
     }
     let clock = RealClock::new();
     let made = backup::back_up(&directory, &out).await?;
-    conclude(&made, (&out, &clock), screen)?;
+    conclude(&made, (&out, &clock), None, screen)?;
     if root_key.root_key.is_none() {
         let key = data.join(ROOT_KEY_FILE);
         screen.say(format!("not in it: {}; keep a copy of that elsewhere", key.display()));
@@ -79,7 +95,7 @@ pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Resul
 
 /// Runs `medulla restore`.
 pub(crate) async fn restore(arguments: RestoreArguments, screen: Screen) -> Result<(), Failure> {
-    let RestoreArguments { backup, data, is_trial, root_key } = arguments;
+    let RestoreArguments { backup, data, is_trial, until, root_key } = arguments;
     if root_key.root_key.is_none() {
         let reason =
             "--root-key names the key with which the data were encrypted; no backup has it";
@@ -92,9 +108,16 @@ pub(crate) async fn restore(arguments: RestoreArguments, screen: Screen) -> Resu
     }
     let clock = RealClock::new();
     let directory = root_key.new_directory(&data)?;
-    let restored = backup::restore(&backup, &directory).await;
-    let deleted = if is_trial && data.exists() { std::fs::remove_dir_all(&data) } else { Ok(()) };
-    conclude(&restored?, (&data, &clock), screen)?;
+    let until = until.and_then(|until| DateTime::parse_from_rfc3339(&until).ok());
+    let until = until.map(|until| until.timestamp_micros());
+    let is_new = !data.exists();
+    let restored = backup::restore_until(&backup, &directory, until).await;
+    // Half a store would be served as if it were whole.
+    let is_unwanted = is_trial || (is_new && restored.is_err());
+    let deleted =
+        if is_unwanted && data.exists() { std::fs::remove_dir_all(&data) } else { Ok(()) };
+    let (restored, replayed) = restored?;
+    conclude(&restored, (&data, &clock), replayed, screen)?;
     deleted.map_err(|error| Failure::usage(format!("{}: {error}", data.display())))?;
     screen.say(if is_trial { "deleted again" } else { "serve it with the same --root-key" });
     Ok(())
@@ -104,6 +127,7 @@ pub(crate) async fn restore(arguments: RestoreArguments, screen: Screen) -> Resu
 fn conclude(
     made: &BackedUp,
     (folder, clock): (&Path, &RealClock),
+    replayed: Option<Replayed>,
     screen: Screen,
 ) -> Result<(), Failure> {
     let seconds = clock.monotonic_micros().div_ceil(1_000_000);
@@ -115,6 +139,7 @@ fn conclude(
         (false, _) => format!("{records} audit records, NOT all of them verify"),
     };
     screen.say(format!("{}: {files} files, {bytes} bytes, {checked}", folder.display()));
+    let log = replayed.map(|replayed| tell_log(&replayed, screen));
     screen.say(format!("took {seconds} s"));
     screen.result(&json!({
         "ok": is_sound,
@@ -123,6 +148,24 @@ fn conclude(
         "bytes": bytes,
         "seconds": seconds,
         "audit": offline_json(report),
+        "log": log,
     }));
     if is_sound { Ok(()) } else { Err(Failure::Checked) }
+}
+
+/// Says what time a restored directory is of.
+fn tell_log(replayed: &Replayed, screen: Screen) -> Value {
+    let time = |micros| {
+        let at = DateTime::from_timestamp_micros(micros).unwrap_or_default();
+        at.to_rfc3339_opts(SecondsFormat::Millis, true)
+    };
+    let (last, next) = (replayed.last_unix_micros.map(time), replayed.next_unix_micros.map(time));
+    let (records, reached) = (replayed.records, time(replayed.reached_unix_micros));
+    let newest = last.as_deref().map(|last| format!(", the last one of {}", when::shown(last)));
+    screen.say(format!("{records} commits of its log were added{}", newest.unwrap_or_default()));
+    screen.say(match &next {
+        Some(next) => format!("the first one that is left out is of {}", when::shown(next)),
+        None => format!("that is all: the backup was followed until {}", when::shown(&reached)),
+    });
+    json!({ "commits": records, "last": last, "next": next, "followed_until": reached })
 }

@@ -16,7 +16,7 @@ use crate::serve::ServeArguments;
 pub(crate) struct Why {
     /// Why; kept in the audit trail
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    reason: String,
+    pub(super) reason: String,
 }
 
 /// Shards: who owns what, and changing it
@@ -147,7 +147,7 @@ pub(crate) enum NodeCommand {
     },
 }
 
-const PURPOSE: &str = "HSYSADMIN";
+pub(super) const PURPOSE: &str = "HSYSADMIN";
 /// How often it is looked whether a node is drained, milliseconds.
 const LOOK_MS: u64 = 200;
 /// How long a drain is waited for, seconds.

@@ -11,6 +11,7 @@ use schema_api::timeline::Timeline;
 use serde_json::{Value, json};
 
 use super::duplicates::{self, Duplicates};
+use super::restore_patient::{self, RestorePatient};
 use super::typed::{moment, quantity, read, shown};
 use super::words::{list, plain};
 use super::{bedside, explanation, patient_view};
@@ -72,6 +73,11 @@ pub(crate) enum PatientCommand {
         #[command(flatten)]
         remote: RemoteWithPurpose,
     },
+    /// Bring back what an earlier copy of a patient has and the node has lost
+    #[command(after_help = "Example:\n  \
+        medulla patient copy N000012 --purpose HOPERAT --out then.json\n  \
+        medulla patient restore then.json --try --purpose HOPERAT")]
+    Restore(RestorePatient),
     /// The message that a fact came from, as it was sent: the timeline names it
     #[command(
         after_help = "Example:\n  medulla patient timeline N000012 --purpose TREAT --json\n  \
@@ -169,6 +175,7 @@ pub(crate) async fn run(command: PatientCommand, screen: Screen) -> Result<(), F
             let copy = remote.api()?.get(path(&id, "/copy")).await?;
             keep(&copy, out.as_deref(), &screen)?;
         }
+        PatientCommand::Restore(wanted) => restore_patient::run(wanted, &screen).await?,
         PatientCommand::Message { id, message, out, remote } => {
             let path = path(&id, &format!("/messages/{}", encoded(&message)));
             let found: OriginalMessage = read(&remote.api()?.get(path).await?)?;

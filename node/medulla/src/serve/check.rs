@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue, Deserializer};
 
 use super::config::ServeConfig;
 use super::credentials;
-use super::{check_transport, outbound, security};
+use super::{check_transport, outbound, security, variables};
 use crate::failure::Failure;
 use crate::nearest::nearest;
 
@@ -68,6 +68,8 @@ pub(super) struct Draft {
     /// The file, and in which line each key is.
     name: String,
     lines: BTreeMap<String, usize>,
+    /// The variable of each key that one stands for.
+    variables: BTreeMap<String, String>,
 }
 
 impl Draft {
@@ -115,6 +117,17 @@ impl Draft {
         }
     }
 
+    /// Lays variables of the environment over it; `None` is a value that is no text.
+    pub(super) fn take_variables(&mut self, named: Vec<(String, Option<String>)>) {
+        for (name, text) in named {
+            let text = text.ok_or_else(|| "is not UTF-8".to_owned());
+            match text.and_then(|text| variables::take(&mut self.config, &name, &text)) {
+                Ok(key) => drop(self.variables.insert(key, name)),
+                Err(what) => self.note(format!("{name}: {what}")),
+            }
+        }
+    }
+
     fn note(&mut self, what: impl Into<Problem>) {
         self.problems.push(what.into());
     }
@@ -126,9 +139,10 @@ impl Draft {
 
     fn note_key(&mut self, key: &str, what: &str) {
         let what = format!("{key} {what}");
-        match self.lines.get(key) {
-            Some(line) => self.note_line(*line, &what),
-            None => self.note(what),
+        match (self.variables.get(key), self.lines.get(key)) {
+            (Some(name), _) => self.note(format!("{name}: {what}")),
+            (None, Some(line)) => self.note_line(*line, &what),
+            (None, None) => self.note(what),
         }
     }
 

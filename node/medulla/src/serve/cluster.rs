@@ -1,10 +1,13 @@
 //! `[cluster]` of the configuration, and how a new node asks to be let in.
 
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_app::cluster::{ClusterConfig, Join, JoinError, Membership, PeerSecurity, TlsFiles};
+use node_app::{DirectoryKind, NodeConfig};
+use node_env::real::RealDisk;
+use schema_types::error_code::ErrorCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -12,19 +15,27 @@ use serde_json::Value;
 use crate::client::remote::Api;
 use crate::failure::Failure;
 
+/// The id of the node that forms a cluster.
+const FIRST_ID: u64 = 1;
+
 /// `[cluster]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct ClusterSection {
-    /// Forms a new cluster, unless the data directory already belongs to one.
+    /// Forms a new cluster, unless the data directory already belongs to one. Beside `join`, for
+    /// nodes that all have the same configuration: only the node whose certificate is for id 1
+    /// does, and only if no cluster answers there.
     pub(crate) form: bool,
     /// URL of a node whose cluster this one joins, unless the data directory already belongs to
-    /// one.
+    /// one. A node with a certificate waits until its id is the next one.
     pub(crate) join: String,
     /// Address for calls from other nodes, which must be able to reach it. Empty: no cluster.
     pub(crate) peer: String,
     /// Address for Raft, which other nodes must be able to reach.
     pub(crate) raft: String,
+    /// Name or address under which other nodes reach `peer` and `raft`. It is looked up for each
+    /// connection, so the address behind it may change. Empty: the addresses themselves.
+    host: String,
     /// Failure domain: a rack, a room, a site. Shards are spread over the zones.
     pub(crate) zone: String,
     /// Authorities of the cluster's certificates, PEM file. Once it is set, nodes speak mutual TLS
@@ -60,6 +71,7 @@ impl Default for ClusterSection {
             join: String::new(),
             peer: String::new(),
             raft: String::new(),
+            host: String::new(),
             zone: cluster.zone,
             authorities: String::new(),
             certificate: String::new(),
@@ -85,19 +97,22 @@ impl ClusterSection {
         if !matches!(self.voters_max, 1 | 3 | 5) {
             return Err(Failure::usage("voters_max is 1, 3 or 5"));
         }
-        let membership = match (self.form, &self.join[..]) {
-            (true, "") => Membership::Form,
-            (false, "") => Membership::Join(Arc::new(Nobody)),
-            (false, url) => {
-                let api = Api::new(url, Some("node".to_owned()), "HSYSADMIN".to_owned())?;
-                Membership::Join(Arc::new(HttpJoin(api)))
+        let security = peer_security([&self.authorities, &self.certificate, &self.private_key])?;
+        let certified = security.certified().map(|peer| peer.number());
+        let membership = match (self.form, &self.join[..], certified) {
+            (true, "", _) | (true, _, Some(FIRST_ID)) => Membership::Form,
+            (false, "", _) => Membership::Join(Arc::new(Nobody)),
+            (true, _, None) => {
+                let message = "either --form or --join; both only with a certificate in [cluster]";
+                return Err(Failure::usage(message));
             }
-            (true, _) => return Err(Failure::usage("either --form or --join, not both")),
+            (_, url, _) => Membership::Join(Arc::new(HttpJoin { api: api(url)?, certified })),
         };
         let (peer, raft) = (fixed_address(&self.peer)?, fixed_address(&self.raft)?);
         let mut config = ClusterConfig::new(membership, peer, raft);
+        config.host = self.host([peer, raft])?;
         config.zone.clone_from(&self.zone);
-        config.security = peer_security([&self.authorities, &self.certificate, &self.private_key])?;
+        config.security = security;
         config.voters_max = self.voters_max;
         config.balances = self.balances;
         config.drain_ms = self.drain_ms;
@@ -108,6 +123,48 @@ impl ClusterSection {
 }
 
 impl ClusterSection {
+    fn host(&self, listening: [SocketAddr; 2]) -> Result<Option<String>, Failure> {
+        if self.host.is_empty() {
+            let is_everywhere = listening.iter().any(|address| address.ip().is_unspecified());
+            let message = "other nodes cannot reach an address such as 0.0.0.0: say in [cluster] \
+                           under which host they find this one";
+            return if is_everywhere { Err(Failure::usage(message)) } else { Ok(None) };
+        }
+        let is_name =
+            self.host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
+        if is_name || self.host.parse::<IpAddr>().is_ok() {
+            return Ok(Some(self.host.clone()));
+        }
+        Err(Failure::usage(format!(
+            "[cluster] host is a name or an address, without port: {}",
+            self.host
+        )))
+    }
+
+    /// Keeps a node that would form a cluster from making a second one beside that which answers at
+    /// `join`: it has lost its disk then.
+    pub(crate) async fn check_is_first(&self, node: &NodeConfig) -> Result<(), Failure> {
+        let forms =
+            node.cluster.as_ref().is_some_and(|it| matches!(it.membership, Membership::Form));
+        if !forms || self.join.is_empty() {
+            return Ok(());
+        }
+        if matches!(DirectoryKind::of(&RealDisk, &node.data)?, DirectoryKind::Member { .. }) {
+            return Ok(());
+        }
+        match api(&self.join)?.get("/health").await {
+            Err(Failure::Failed { code: None, .. }) => Ok(()),
+            Ok(_) | Err(_) => Err(Failure::Failed {
+                code: Some(ErrorCode::ClusterRefused.as_str().to_owned()),
+                message: format!(
+                    "a cluster answers at {}, and this node's data directory is empty: it joins as \
+                     a new node, with a certificate for the next id",
+                    self.join
+                ),
+            }),
+        }
+    }
+
     /// The audit keys as bytes.
     pub(crate) fn audit_keys(&self) -> Result<Vec<[u8; 32]>, Failure> {
         let wrong = |key: &String| Failure::usage(format!("not a key of 64 digits: {key}"));
@@ -147,25 +204,51 @@ fn fixed_address(text: &str) -> Result<SocketAddr, Failure> {
     Ok(address)
 }
 
+fn api(url: &str) -> Result<Api, Failure> {
+    Api::new(url, Some("node".to_owned()), "HSYSADMIN".to_owned())
+}
+
 /// Asks a node over its operators' interface.
-struct HttpJoin(Api);
+struct HttpJoin {
+    api: Api,
+    /// The id that the own certificate is for.
+    certified: Option<u64>,
+}
 
 impl Join for HttpJoin {
     fn ask(&self, request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {
         Box::pin(async move {
-            let answer = self.0.post("/api/v1/nodes".to_owned(), &request).await;
-            answer.map_err(|failure| match failure {
-                Failure::Failed { code: Some(code), message } => {
-                    // A refusal stands; everything else is a matter of time.
-                    let may_repeat = code != "MED-CLUS-001" && code != "MED-NODE-013";
-                    JoinError { reason: format!("{code}: {message}"), may_repeat }
-                }
-                other @ (Failure::Usage { .. } | Failure::Failed { .. } | Failure::Checked) => {
-                    let reason = other.line().unwrap_or_default();
-                    JoinError { reason, may_repeat: true }
-                }
-            })
+            if let Some(id) = self.certified {
+                let nodes = self.api.list("/api/v1/nodes", &[], "nodes").await.map_err(refused)?;
+                check_turn(id, &request["spec"]["name"], &nodes)?;
+            }
+            self.api.post("/api/v1/nodes".to_owned(), &request).await.map_err(refused)
         })
+    }
+}
+
+/// Ids are given in order, and one that a node's certificate is not for would be of no use to it.
+fn check_turn(id: u64, name: &Value, nodes: &[Value]) -> Result<(), JoinError> {
+    let newest = nodes.iter().filter_map(|node| node["id"].as_u64()).max().unwrap_or(0);
+    // The answer to an earlier request may have been lost.
+    let has_asked = nodes.iter().any(|node| node["id"] == id && node["node"] == *name);
+    if id == newest + 1 || has_asked {
+        return Ok(());
+    }
+    let reason = format!("the certificate is for node {id}, and the next id is {}", newest + 1);
+    Err(JoinError { reason, may_repeat: id > newest })
+}
+
+fn refused(failure: Failure) -> JoinError {
+    match failure {
+        Failure::Failed { code: Some(code), message } => {
+            // A refusal stands; everything else is a matter of time.
+            let may_repeat = code != "MED-CLUS-001" && code != "MED-NODE-013";
+            JoinError { reason: format!("{code}: {message}"), may_repeat }
+        }
+        other @ (Failure::Usage { .. } | Failure::Failed { .. } | Failure::Checked) => {
+            JoinError { reason: other.line().unwrap_or_default(), may_repeat: true }
+        }
     }
 }
 
@@ -181,6 +264,8 @@ impl Join for Nobody {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn section(form: bool, join: &str, peer: &str) -> ClusterSection {
@@ -206,6 +291,32 @@ mod tests {
         for section in wrong {
             assert!(section.config().is_err(), "{section:?}");
         }
+    }
+
+    #[test]
+    fn a_node_that_listens_everywhere_says_under_which_host_it_is_found() {
+        let host = |host: &str| {
+            let section =
+                ClusterSection { host: host.to_owned(), ..section(true, "", "0.0.0.0:7") };
+            section.config().map(|config| config.unwrap().host)
+        };
+        for right in ["medulla-1.medulla-nodes", "10.0.0.1", "fd00::1"] {
+            assert_eq!(host(right).unwrap().as_deref(), Some(right));
+        }
+        for wrong in ["", "a:7101", "https://a"] {
+            assert!(host(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_node_joins_when_the_next_id_is_that_of_its_certificate() {
+        let nodes = [json!({ "id": 1, "node": "a" }), json!({ "id": 2, "node": "b" })];
+        let turn =
+            |id, name: &str| check_turn(id, &json!(name), &nodes).map_err(|it| it.may_repeat);
+        assert_eq!(turn(3, "c"), Ok(()));
+        assert_eq!(turn(4, "d"), Err(true), "it waits for the third");
+        assert_eq!(turn(2, "b"), Ok(()), "it asks again");
+        assert_eq!(turn(2, "c"), Err(false), "that id is another's for ever");
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! Files that systemd hands to the service (`LoadCredential`): a configuration names them below
-//! `${CREDENTIALS_DIRECTORY}`. Nothing else of the environment counts in a configuration.
+//! `${CREDENTIALS_DIRECTORY}`. Nothing else of the environment is filled into its text.
 
 /// What a configuration says for the folder.
 const FOLDER: &str = "${CREDENTIALS_DIRECTORY}";

@@ -13,8 +13,13 @@ use super::telemetry::MILLION;
 const BEGIN: &str = "\
 # Configuration file
 
-`medulla serve --config FILE` reads a TOML file with these keys. Every key is optional. Options on
-the command line take precedence. Unknown keys and impossible values are errors.
+`medulla serve --config FILE` reads a TOML file with these keys. Every key is optional. Unknown
+keys and impossible values are errors.
+
+Each key is also a variable of the environment: `http` is `MEDULLA_SERVE_HTTP`, and `certificate` in
+`[tls]` is `MEDULLA_SERVE_TLS_CERTIFICATE`. Lists have commas between their items, or are written as
+in TOML: `MEDULLA_SERVE_OUTBOUND='[{ name = \"lab\", address = \"lab:2575\" }]'`. Variables take
+precedence over the file, and options on the command line over both.
 
 | command | what it does |
 |---|---|

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use crate::{Served, medulla, text};
 
 /// How examples begin that are not run at all, and why.
-const UNTRIED: [(&str, &str); 22] = [
+const UNTRIED: [(&str, &str); 23] = [
     ("medulla account end", "needs somebody who logged in"),
     ("medulla account factor", "needs somebody who logged in"),
     ("medulla account lock", "needs somebody who logged in"),
@@ -19,6 +19,7 @@ const UNTRIED: [(&str, &str); 22] = [
     ("medulla account unlock", "needs somebody who logged in"),
     ("medulla alert watch", "runs until somebody ends it"),
     ("medulla audit reviewed", "needs an emergency, and so somebody who logged in"),
+    ("medulla backup --follow", "runs until somebody ends it"),
     ("medulla bench", "a program of its own measures, for minutes"),
     ("medulla demo", "plays a whole day; another test runs a short one"),
     ("medulla deidentify ./studies", "needs images; node-deidentify has some"),
@@ -38,7 +39,7 @@ const UNTRIED: [(&str, &str); 22] = [
 const NODES: [&str; 2] =
     ["medulla serve --insecure-dev", "medulla serve --insecure-dev --data ./medulla-data"];
 /// How examples begin that are about several nodes.
-const CLUSTERED: [&str; 12] = [
+const CLUSTERED: [&str; 13] = [
     "medulla node drain",
     "medulla node join",
     "medulla node leave",
@@ -51,6 +52,7 @@ const CLUSTERED: [&str; 12] = [
     "medulla shard move",
     "medulla shard split",
     "medulla tenant",
+    "medulla upgrade",
 ];
 /// How examples begin that want a data directory that no node uses.
 const OFFLINE: [&str; 3] =

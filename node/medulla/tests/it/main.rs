@@ -11,6 +11,7 @@ mod live;
 mod metrics;
 mod paging;
 mod populations;
+mod restoring;
 mod secured;
 
 use std::io::{BufRead, BufReader};

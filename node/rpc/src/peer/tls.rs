@@ -82,6 +82,16 @@ impl Protected {
     }
 }
 
+impl PeerSecurity {
+    /// The node that the own certificate is for; nothing without one, or with one for no node.
+    #[must_use]
+    pub fn certified(&self) -> Option<PeerId> {
+        let Self::MutualTls(files) = self else { return None };
+        let chain = certificates::chain(&files.certificate_chain_pem, "certificate").ok()?;
+        node_of(chain.first()?).ok()
+    }
+}
+
 /// The one node that a certificate is for. One for several would let a node be another.
 fn node_of(certificate: &CertificateDer<'_>) -> Result<PeerId, PeerFault> {
     let parsed = EndEntityCert::try_from(certificate).map_err(|_| PeerFault::WrongIdentity)?;

@@ -39,6 +39,18 @@ pub(super) const SITE: &[Operation] = &[
         "Removes a node for good.",
         json::<Because<StepRequest>>(r#"{"reason": "the machine is gone"}"#),
     ),
+    post::<Decided>(
+        "/api/v1/control/hold-upgrade",
+        "holdUpgrade",
+        "Keeps new features waiting, so that nodes can go back to the earlier release.",
+        json::<Because<StepRequest>>(r#"{"reason": "a day on trial"}"#),
+    ),
+    post::<Decided>(
+        "/api/v1/control/finish-upgrade",
+        "finishUpgrade",
+        "Activates the features that wait. There is no way back afterwards.",
+        json::<Because<StepRequest>>(r#"{"reason": "the trial is over"}"#),
+    ),
     get::<ShardList>(
         "/api/v1/shards",
         "listShards",

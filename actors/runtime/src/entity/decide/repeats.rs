@@ -98,7 +98,7 @@ impl<E: Entity> Decider<E> {
             sequence,
         };
         // Refused now, though done then: a newer release decides otherwise, and the answer is lost.
-        let decision = E::decide(&state, &context, command).ok();
+        let decision = E::decide_in_form(&state, &context, command, node.core.barrier.form()).ok();
         let count = |events: &[E::Event]| u64::try_from(events.len()).unwrap_or(0);
         Ok(decision.map(|Decision { events, reply, .. }| (reply, sequence + count(&events))))
     }

@@ -1,5 +1,5 @@
-//! The lake, whose files are compressed and so hide from a search for bytes. Some of its folders are
-//! there to tell of people; the others are given to those who may not know of any.
+//! The lake, whose files are compressed and so hide from a search for bytes. Some of its folders
+//! are there to tell of people; the others are given to those who may not know of any.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,0 +1,140 @@
+//! What a node's gateways stand on: store, audit key, runtime, and its place in a cluster.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use actors_audit::HeadSigner;
+use actors_runtime::{Runtime, RuntimeParts, older_writers};
+use consensus_control::{Feature, NodeSpec, PublicKey};
+use node_ingest::http::NodeStatus;
+
+use crate::audit_anchor::AnchorWriter;
+use crate::cluster::{ClusterConfig, ClusterError, Member, MemberParts, load_or_make};
+use crate::config::{NodeConfig, StoreConfig};
+use crate::environment::Environment;
+use crate::error::NodeError;
+use crate::listeners::{Listeners, Listening};
+use crate::signing_key;
+use crate::store::{OpenStore, StoreClient};
+
+/// What the gateways stand on.
+pub(crate) struct Foundation {
+    pub(crate) store: OpenStore,
+    pub(crate) runtime: Runtime,
+    pub(crate) anchors: Arc<AnchorWriter>,
+    pub(crate) status: NodeStatus,
+    pub(crate) member: Option<Member>,
+}
+
+impl Foundation {
+    pub(crate) async fn build(
+        environment: &Environment,
+        config: &NodeConfig,
+        listeners: &Listeners,
+    ) -> Result<Self, NodeError> {
+        let disk = &*environment.disk;
+        disk.create_dir(&config.data)?;
+        // The store comes first: it has the lock of the data directory, and a node that it refuses
+        // must not have taken a name in its cluster. Only a served one wants to know the node's id.
+        let is_served = matches!(config.store, StoreConfig::Remote { .. });
+        let client = StoreClient { name: &config.runtime.node, node: None };
+        let opened = match is_served && config.cluster.is_some() {
+            true => None,
+            false => Some(OpenStore::open(environment, config, client).await?),
+        };
+        let signer = signing_key::load_or_create(disk, &*environment.rng, &config.data)?;
+        let mut runtime_config = config.runtime.clone();
+        let mut part = None;
+        let store = match (opened, &config.cluster) {
+            (opened, Some(cluster)) => {
+                let spec = spec(config, cluster, listeners, &signer);
+                let outside = (disk, &*environment.rng);
+                let identity = load_or_make(outside, &config.data, cluster, &spec).await?;
+                runtime_config.node = identity.store_name();
+                runtime_config.opens_all_shards = false;
+                let (name, node) = (identity.client_name(), Some(identity.node()));
+                part = Some((cluster, identity, spec));
+                let client = StoreClient { name: &name, node };
+                match opened {
+                    Some(store) => store,
+                    None => OpenStore::open(environment, config, client).await?,
+                }
+            }
+            (Some(store), None) => store,
+            (None, None) => return Err(ClusterError::NotConfigured.into()),
+        };
+        let mut audit_keys = runtime_config.trusted_audit_keys.clone();
+        audit_keys.push(signer.public());
+        let anchors = Arc::new(AnchorWriter::open(disk, &config.data, &audit_keys)?);
+        let parts = RuntimeParts {
+            store: store.port(),
+            clock: Arc::clone(&environment.clock),
+            signer: Arc::new(signer),
+            config: runtime_config,
+        };
+        let runtime = Runtime::start(parts).await?;
+        runtime.trace_by(config.tracer.clone());
+        let mut status = NodeStatus::new(config.runtime.node.clone(), runtime.now());
+        status.has_pager = config.paging.is_some();
+        let mut member = None;
+        if let Some((cluster, identity, spec)) = part {
+            older_writers::begin(&runtime).await?;
+            let started = Member::start(MemberParts {
+                environment: environment.clone(),
+                data: config.data.clone(),
+                config: cluster.clone(),
+                identity,
+                spec,
+                store: store.port(),
+                runtime: runtime.clone(),
+                status: status.clone(),
+            });
+            let started = started.await?;
+            status.cluster = Some(started.operations());
+            member = Some(started);
+        }
+        Ok(Self { store, runtime, anchors, status, member })
+    }
+}
+
+/// What the node says about itself to its cluster.
+fn spec(
+    config: &NodeConfig,
+    cluster: &ClusterConfig,
+    listeners: &Listeners,
+    signer: &HeadSigner,
+) -> NodeSpec {
+    let shown = |listener: &Listening| {
+        let address = listener.as_ref().and_then(|listener| listener.local_address().ok());
+        let told = |address: SocketAddr| match address.ip().is_unspecified() {
+            true => cluster.told(address),
+            false => address.to_string(),
+        };
+        address.map(told).unwrap_or_default()
+    };
+    NodeSpec {
+        name: config.runtime.node.clone(),
+        rpc_address: shown(&listeners.rpc),
+        internal_address: cluster.told(cluster.peer),
+        raft_address: cluster.told(cluster.raft),
+        http_address: shown(&listeners.http),
+        zone: cluster.zone.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        features: Feature::supported(),
+        audit_key: PublicKey::new(signer.public()),
+    }
+}
+
+/// Enters a new node's data directory into its cluster without running it; gives the node's id.
+///
+/// # Errors
+/// [`NodeError::Cluster`] when it is not let in.
+pub async fn enrol(environment: &Environment, config: &NodeConfig) -> Result<u64, NodeError> {
+    let Some(cluster) = &config.cluster else { return Err(ClusterError::NotConfigured.into()) };
+    let disk = &*environment.disk;
+    disk.create_dir(&config.data)?;
+    let signer = signing_key::load_or_create(disk, &*environment.rng, &config.data)?;
+    let spec = spec(config, cluster, &Listeners::default(), &signer);
+    let outside = (disk, &*environment.rng);
+    Ok(load_or_make(outside, &config.data, cluster, &spec).await?.node().0)
+}
