@@ -1,9 +1,8 @@
-//! Several nodes as processes over one `medulla store`.
+//! Several nodes as processes over one store.
 
-use std::fs::OpenOptions;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -11,30 +10,30 @@ use serde_json::{Value, json};
 
 use crate::http;
 use crate::process::{NodeProcess, free_address, now, pause};
+use crate::store::StoreProcess;
 
 const READY_SECONDS_MAX: u64 = 60;
 
 /// The store's process and the nodes, named `n1`, `n2` and so on.
 pub(crate) struct Cluster {
-    store: Child,
     pub(crate) nodes: Vec<NodeProcess>,
-    _folder: tempfile::TempDir,
+    pub(crate) store: StoreProcess,
+    /// Where each node listens for the others.
+    pub(crate) inner: Vec<[SocketAddr; 2]>,
+    folder: tempfile::TempDir,
 }
 
 impl Cluster {
     /// Starts a cluster and waits until every node is ready and has shards.
-    pub(crate) fn start(binary: PathBuf, count: usize, is_tls: bool) -> Result<Self> {
+    pub(crate) fn start(binary: &Path, count: usize, is_tls: bool) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let certificates = match is_tls {
-            true => Some(Certificates::make(&binary, folder.path(), count)?),
-            false => None,
-        };
-        let address = free_address()?;
-        let store = start_store(&binary, folder.path(), address, certificates.as_ref())?;
-        let mut cluster = Self { store, nodes: Vec::new(), _folder: folder };
-        for number in 1..=count {
-            let node = cluster.node(binary.clone(), number, address)?;
-            cluster.nodes.push(node);
+        let path = folder.path().to_path_buf();
+        let certificates = is_tls.then(|| Certificates::make(binary, &path, count)).transpose()?;
+        let options = certificates.iter().flat_map(Certificates::options_of_store).collect();
+        let store = StoreProcess::served(binary, &path.join("store"), &path, options)?;
+        let mut cluster = Self::over(store, folder);
+        for _ in 0..count {
+            cluster.add(binary, &path)?;
         }
         for (at, node) in cluster.nodes.iter_mut().enumerate() {
             if let Some(certificates) = &certificates {
@@ -51,19 +50,39 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn node(&self, binary: PathBuf, number: usize, store: SocketAddr) -> Result<NodeProcess> {
-        let data = self._folder.path().join(format!("n{number}"));
-        let mut options = vec![
-            format!("--store=tcp://{store}"),
-            format!("--name=n{number}"),
-            format!("--peer={}", free_address()?),
-            format!("--raft={}", free_address()?),
-        ];
+    /// A cluster without nodes; `folder` is for logs.
+    pub(crate) const fn over(store: StoreProcess, folder: tempfile::TempDir) -> Self {
+        Self { nodes: Vec::new(), store, inner: Vec::new(), folder }
+    }
+
+    /// A further node that does not run yet, with its data directory in a folder.
+    pub(crate) fn add(&mut self, binary: &Path, folder: &Path) -> Result<()> {
+        let name = format!("n{}", self.nodes.len() + 1);
+        let [peer, raft] = [free_address()?, free_address()?];
+        let mut options = self.store.options.clone();
+        options.extend([
+            format!("--name={name}"),
+            format!("--peer={peer}"),
+            format!("--raft={raft}"),
+        ]);
         options.push(match self.nodes.first() {
             None => "--form".to_owned(),
             Some(first) => format!("--join=http://{}", first.http),
         });
-        Ok(NodeProcess::new(binary, &data, Vec::new())?.with_options(options))
+        let node = NodeProcess::new(binary.to_path_buf(), &folder.join(&name), Vec::new())?;
+        let log = self.folder.path().join(format!("{name}.log"));
+        self.nodes.push(node.with_options(options).logging_to(log));
+        self.inner.push([peer, raft]);
+        Ok(())
+    }
+
+    /// Drains a node, ends it and starts it again, as the runbook of upgrades has it.
+    pub(crate) fn restart(&mut self, at: usize) -> Result<()> {
+        let (node, name) = (&mut self.nodes[at], format!("n{}", at + 1));
+        node.ask(&["node", "drain", &name, "--to", &format!("http://{}", node.http), "--json"])?;
+        ensure!(node.terminate()?.success(), "{name} did not end cleanly");
+        node.start()?;
+        self.settle()
     }
 
     /// Waits until every node is ready and owns its share, and no shard is on its way: a fault of a
@@ -163,6 +182,14 @@ impl Certificates {
         [file("authority.pem".to_owned()), file(format!("{name}.pem")), file(format!("{name}.key"))]
     }
 
+    fn options_of_store(&self) -> Vec<String> {
+        let options = ["authorities", "certificate", "private-key"].into_iter();
+        options
+            .zip(self.files("store"))
+            .map(|(option, file)| format!("--{option}={file}"))
+            .collect()
+    }
+
     /// A configuration file for the node with this id.
     fn config(&self, id: u64) -> Result<String> {
         let [authorities, certificate, key] = self.files(&format!("node-{id}"));
@@ -173,38 +200,5 @@ impl Certificates {
         let path = self.0.join(format!("node-{id}.toml"));
         std::fs::write(&path, text)?;
         Ok(path.display().to_string())
-    }
-}
-
-fn start_store(
-    binary: &Path,
-    folder: &Path,
-    address: SocketAddr,
-    certificates: Option<&Certificates>,
-) -> Result<Child> {
-    let log = OpenOptions::new().create(true).append(true).open(folder.join("store.log"))?;
-    let mut command = Command::new(binary);
-    command.arg("store").arg("--data").arg(folder.join("store"));
-    command.arg("--listen").arg(address.to_string());
-    if let Some(certificates) = certificates {
-        let options = ["--authorities", "--certificate", "--private-key"];
-        for (option, file) in options.into_iter().zip(certificates.files("store")) {
-            command.args([option, &file]);
-        }
-    }
-    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    command.spawn().context("the store could not be started")
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for node in &mut self.nodes {
-            if node.kill().is_err() {
-                eprintln!("a node process could not be ended");
-            }
-        }
-        if self.store.kill().and_then(|()| self.store.wait().map(|_| ())).is_err() {
-            eprintln!("the store process could not be ended");
-        }
     }
 }

@@ -31,6 +31,19 @@ pub(crate) fn request(
     headers: &[(&str, &str)],
     body: Option<&str>,
 ) -> Result<Response> {
+    let mut stream = send(address, (method, path), headers, body)?;
+    let mut reply = Vec::new();
+    stream.read_to_end(&mut reply)?;
+    parse(&reply)
+}
+
+/// Sends a request; the answer is the caller's to read.
+pub(crate) fn send(
+    address: SocketAddr,
+    (method, path): (&str, &str),
+    headers: &[(&str, &str)],
+    body: Option<&str>,
+) -> Result<TcpStream> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
     stream.set_read_timeout(Some(Duration::from_secs(30)))?;
     let mut head = format!(
@@ -44,9 +57,7 @@ pub(crate) fn request(
     write!(head, "Content-Length: {}\r\n\r\n", body.len())?;
     stream.write_all(head.as_bytes())?;
     stream.write_all(body.as_bytes())?;
-    let mut reply = Vec::new();
-    stream.read_to_end(&mut reply)?;
-    parse(&reply)
+    Ok(stream)
 }
 
 fn parse(reply: &[u8]) -> Result<Response> {

@@ -26,10 +26,19 @@ pub(crate) struct Answer {
 
 impl MllpClient {
     pub(crate) fn connect(address: SocketAddr) -> Result<Self> {
+        Self::connect_patiently(address, None)
+    }
+
+    /// The same for a client that waits another time for each answer.
+    pub(crate) fn connect_patiently(
+        address: SocketAddr,
+        patience: Option<Duration>,
+    ) -> Result<Self> {
+        let patience = patience.unwrap_or(Duration::from_secs(ANSWER_SECONDS_MAX));
         let stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(Duration::from_secs(ANSWER_SECONDS_MAX)))?;
-        stream.set_write_timeout(Some(Duration::from_secs(ANSWER_SECONDS_MAX)))?;
+        stream.set_read_timeout(Some(patience))?;
+        stream.set_write_timeout(Some(patience))?;
         Ok(Self { stream })
     }
 

@@ -1,13 +1,16 @@
 //! A node as a process: started, killed, started again on the same data and ports.
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use chrono::{DateTime, Utc};
 
 use crate::http;
 
@@ -15,12 +18,17 @@ const READY_SECONDS_MAX: u64 = 60;
 
 /// A node that can be killed and started again.
 pub(crate) struct NodeProcess {
-    binary: PathBuf,
+    /// What its next start runs.
+    pub(crate) binary: PathBuf,
     wrapper: Vec<String>,
     /// Further options of `serve`.
     options: Vec<String>,
-    data: PathBuf,
-    log: File,
+    /// Variables of its environment.
+    pub(crate) variables: Vec<(&'static str, String)>,
+    /// The group as which it runs: a firewall can tell its packets by that.
+    pub(crate) group: Option<u32>,
+    pub(crate) data: PathBuf,
+    log: PathBuf,
     pub(crate) mllp: SocketAddr,
     pub(crate) http: SocketAddr,
     child: Option<Child>,
@@ -62,14 +70,45 @@ pub(crate) fn pause(duration: Duration) {
     std::thread::sleep(duration);
 }
 
+#[expect(clippy::disallowed_methods, reason = "real nodes judge samples by the real time")]
+pub(crate) fn wall_time() -> DateTime<Utc> {
+    Utc::now()
+}
+
+#[expect(clippy::disallowed_methods, reason = "chaos runs real clients in real threads")]
+pub(crate) fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    std::thread::spawn(body)
+}
+
+/// Has a process say everything at the end of a file.
+pub(crate) fn log_to(command: &mut Command, path: &Path) -> Result<()> {
+    let log = OpenOptions::new().create(true).append(true).open(path)?;
+    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    Ok(())
+}
+
+/// Runs a tool of the system to its end.
+pub(crate) fn tool(name: &str, arguments: &[&str]) -> Result<()> {
+    let output = Command::new(name).args(arguments).stdin(Stdio::null()).output();
+    let output = output.with_context(|| format!("{name} cannot be run"))?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{name} {}: {}", arguments.join(" "), said.trim());
+    Ok(())
+}
+
 impl NodeProcess {
     /// A node that does not run yet. `wrapper` is put before the binary (`strace ...`).
     pub(crate) fn new(binary: PathBuf, data: &Path, wrapper: Vec<String>) -> Result<Self> {
-        let path = data.with_extension("log");
-        let log = OpenOptions::new().create(true).append(true).open(path)?;
+        let (log, variables, group) = (data.with_extension("log"), Vec::new(), None);
         let (mllp, http) = (free_address()?, free_address()?);
         let (options, data, child) = (Vec::new(), data.to_path_buf(), None);
-        Ok(Self { binary, wrapper, options, data, log, mllp, http, child })
+        Ok(Self { binary, wrapper, options, variables, group, data, log, mllp, http, child })
+    }
+
+    /// The same node with its log elsewhere than beside its data.
+    pub(crate) fn logging_to(mut self, log: PathBuf) -> Self {
+        self.log = log;
+        self
     }
 
     /// The same node with further options.
@@ -89,7 +128,11 @@ impl NodeProcess {
         words.push(self.binary.display().to_string());
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).arg("serve").args(self.arguments());
-        command.stdin(Stdio::null()).stdout(self.log.try_clone()?).stderr(self.log.try_clone()?);
+        command.envs(self.variables.iter().cloned());
+        if let Some(group) = self.group {
+            command.gid(group);
+        }
+        log_to(&mut command, &self.log)?;
         self.child = Some(command.spawn().context("the node could not be started")?);
         Ok(())
     }
@@ -134,7 +177,7 @@ impl NodeProcess {
 
     /// What the node said last.
     fn last_line(&self) -> String {
-        let text = std::fs::read_to_string(self.data.with_extension("log"));
+        let text = std::fs::read_to_string(&self.log);
         let said = text.ok().and_then(|text| text.lines().last().map(str::to_owned));
         said.unwrap_or_else(|| "it said nothing".to_owned())
     }

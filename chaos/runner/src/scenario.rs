@@ -1,12 +1,13 @@
 //! The scenarios and what each reports.
 
 mod cluster_load;
-mod disk_full;
+pub(crate) mod disk_full;
 mod failover;
 mod fsync_order;
 mod kill9;
 mod moves;
 mod rolling;
+mod upgrade;
 mod zombie;
 
 use anyhow::{Result, bail};
@@ -31,9 +32,11 @@ pub(crate) enum Name {
     Rolling,
     /// A hundred shards move.
     Moves,
+    /// A cluster of an earlier release is upgraded, taken back, and upgraded for good.
+    Upgrade,
 }
 
-const ALL: [Name; 7] = [
+const ALL: [Name; 8] = [
     Name::Kill9,
     Name::FsyncOrder,
     Name::DiskFull,
@@ -41,6 +44,7 @@ const ALL: [Name; 7] = [
     Name::Zombie,
     Name::Rolling,
     Name::Moves,
+    Name::Upgrade,
 ];
 
 impl Name {
@@ -53,14 +57,17 @@ impl Name {
             Self::Zombie => "zombie",
             Self::Rolling => "rolling",
             Self::Moves => "moves",
+            Self::Upgrade => "upgrade",
         }
     }
 }
 
-/// The scenarios that a word names.
-pub(crate) fn named(word: &str) -> Result<Vec<Name>> {
+/// The scenarios that are asked for.
+pub(crate) fn named(run: &Run) -> Result<Vec<Name>> {
+    let word = &run.scenario[..];
     if word == "all" {
-        return Ok(ALL.to_vec());
+        let can_run = |name: &Name| *name != Name::Upgrade || run.previous.is_some();
+        return Ok(ALL.into_iter().filter(can_run).collect());
     }
     match ALL.into_iter().find(|name| name.label() == word) {
         Some(name) => Ok(vec![name]),
@@ -122,6 +129,7 @@ pub(crate) fn run(name: Name, run: &Run) -> Result<Outcome> {
         Name::Zombie => zombie::run(run),
         Name::Rolling => rolling::run(run),
         Name::Moves => moves::run(run),
+        Name::Upgrade => upgrade::run(run),
     }
 }
 

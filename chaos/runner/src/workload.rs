@@ -14,7 +14,7 @@ use sim_checks::properties::once::{EffectFault, judge_count};
 
 use crate::http;
 use crate::mllp::MllpClient;
-use crate::process::{now, pause};
+use crate::process::{now, pause, spawn};
 use crate::scenario::Outcome;
 
 /// Patients per client.
@@ -43,11 +43,31 @@ pub(crate) struct Progress {
     /// Messages on whose connection no answer came.
     pub(crate) unanswered: AtomicU64,
     pub(crate) is_over: AtomicBool,
+    is_given_up: AtomicBool,
     /// How long each message took until it was acknowledged, repeats included, milliseconds.
     latencies_ms: Mutex<Vec<u64>>,
+    /// Between an acknowledgement and a client's next message.
+    rest: Duration,
+    /// After which a client goes to the next node, if not the usual time.
+    patience: Option<Duration>,
 }
 
 impl Progress {
+    /// For clients that leave the processors some time.
+    pub(crate) fn paced(rest: Duration, patience: Option<Duration>) -> Self {
+        Self { rest, patience, ..Self::default() }
+    }
+
+    /// Ends the clients without their acknowledgements; nothing can be judged then.
+    pub(crate) fn give_up(&self) {
+        self.is_given_up.store(true, Ordering::Release);
+    }
+
+    /// Calls that were refused or not answered.
+    pub(crate) fn failed_calls(&self) -> u64 {
+        self.refused.load(Ordering::Relaxed) + self.unanswered.load(Ordering::Relaxed)
+    }
+
     /// How long messages took since this was asked last, in ascending order, milliseconds.
     pub(crate) fn take_latencies_ms(&self) -> Vec<u64> {
         let mut latencies = self.latencies_ms.lock().unwrap_or_else(PoisonError::into_inner);
@@ -74,25 +94,24 @@ pub(crate) fn start(
         .collect()
 }
 
-#[expect(clippy::disallowed_methods, reason = "chaos runs real clients in real threads")]
-fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    std::thread::spawn(body)
-}
-
 /// A client's connection, and where the next one goes.
-struct Line<'a> {
+pub(crate) struct Line<'a> {
     addresses: &'a [SocketAddr],
     next: usize,
     open: Option<MllpClient>,
 }
 
-impl Line<'_> {
+impl<'a> Line<'a> {
+    pub(crate) const fn new(addresses: &'a [SocketAddr], next: usize) -> Self {
+        Self { addresses, next, open: None }
+    }
+
     /// The connection, or a new one; after a failure to the next address.
-    fn take(&mut self) -> Result<MllpClient> {
+    fn take(&mut self, patience: Option<Duration>) -> Result<MllpClient> {
         if let Some(open) = self.open.take().filter(MllpClient::is_open) {
             return Ok(open);
         }
-        MllpClient::connect(self.address()).inspect_err(|_| self.next += 1)
+        MllpClient::connect_patiently(self.address(), patience).inspect_err(|_| self.next += 1)
     }
 
     const fn address(&self) -> SocketAddr {
@@ -102,7 +121,7 @@ impl Line<'_> {
 
 fn send_until_over(client: usize, addresses: &[SocketAddr], progress: &Progress) -> Acknowledged {
     let mut acknowledged = Acknowledged::new();
-    let mut line = Line { addresses, next: 0, open: None };
+    let mut line = Line::new(addresses, 0);
     let mut number = 0;
     while !progress.is_over.load(Ordering::Acquire) {
         let patient = format!("{client}{:02}", number % PATIENTS);
@@ -115,20 +134,21 @@ fn send_until_over(client: usize, addresses: &[SocketAddr], progress: &Progress)
         acknowledged.entry(patient).or_default().push(stated_at(number));
         progress.acknowledged.fetch_add(1, Ordering::Relaxed);
         number += 1;
+        pause(progress.rest);
     }
     acknowledged
 }
 
 /// Repeats the same message, with the same control id, until it is acknowledged.
-fn send_one(line: &mut Line<'_>, message: &str, control_id: &str, progress: &Progress) {
+pub(crate) fn send_one(line: &mut Line<'_>, message: &str, control_id: &str, progress: &Progress) {
     let mut tries = 0_u64;
-    loop {
+    while !progress.is_given_up.load(Ordering::Acquire) {
         if tries > 0 {
             progress.resent.fetch_add(1, Ordering::Relaxed);
             pause(Duration::from_millis(10));
         }
         tries += 1;
-        let Ok(mut client) = line.take() else { continue };
+        let Ok(mut client) = line.take(progress.patience) else { continue };
         let answer = match client.exchange(message) {
             Ok(answer) => answer,
             Err(error) => {
@@ -146,6 +166,10 @@ fn send_one(line: &mut Line<'_>, message: &str, control_id: &str, progress: &Pro
             }
             if progress.refused.fetch_add(1, Ordering::Relaxed) < SHOWN_MAX {
                 eprintln!("refused: {}", answer.text.replace('\r', " / "));
+            }
+            if progress.patience.is_some() {
+                // As a load balancer would, which leaves a node that cannot serve.
+                (line.open, line.next) = (None, line.next + 1);
             }
         }
     }

@@ -1,5 +1,6 @@
 //! What the scenarios over several nodes share: a cluster under load, and the verdict at its end.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -25,8 +26,12 @@ pub(crate) struct Loaded {
 
 impl Loaded {
     pub(crate) fn start(run: &Run) -> Result<Self> {
-        let cluster = Cluster::start(process::binary(run.binary.as_deref())?, NODES, run.tls)?;
-        let progress = Arc::new(Progress::default());
+        Self::start_with(&process::binary(run.binary.as_deref())?, run, Progress::default())
+    }
+
+    /// The same with another binary, and clients of another temper.
+    pub(crate) fn start_with(binary: &Path, run: &Run, progress: Progress) -> Result<Self> {
+        let (cluster, progress) = (Cluster::start(binary, NODES, run.tls)?, Arc::new(progress));
         let clients = workload::start(run.clients, &cluster.mllp(), &progress);
         Ok(Self { cluster, progress, clients })
     }
@@ -50,8 +55,7 @@ impl Loaded {
 
     /// Calls that a client saw fail so far.
     pub(crate) fn failed_calls(&self) -> u64 {
-        let load = |counter: &std::sync::atomic::AtomicU64| counter.load(Ordering::Relaxed);
-        load(&self.progress.refused) + load(&self.progress.unanswered)
+        self.progress.failed_calls()
     }
 }
 

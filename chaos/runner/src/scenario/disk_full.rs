@@ -94,7 +94,7 @@ fn wait_for(condition: impl Fn() -> bool) -> Result<()> {
 }
 
 /// Writes until the file system has no byte left.
-fn fill(path: &Path) -> Result<()> {
+pub(crate) fn fill(path: &Path) -> Result<()> {
     use std::io::Write as _;
     let mut file = std::fs::File::create(path)?;
     let mut block = vec![0_u8; 1 << 20];

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use serde_json::json;
 
 use super::Outcome;
@@ -20,14 +20,8 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     while rounds == 0 || begin.elapsed() < Duration::from_secs(run.seconds) {
         rounds += 1;
         for at in 0..loaded.cluster.nodes.len() {
-            let url = format!("http://{}", loaded.cluster.nodes[at].http);
-            let name = format!("n{}", at + 1);
-            let node = &mut loaded.cluster.nodes[at];
-            node.ask(&["node", "drain", &name, "--to", &url, "--json"])?;
-            ensure!(node.terminate()?.success(), "{name} did not end cleanly");
+            loaded.cluster.restart(at)?;
             outcome.faults += 1;
-            node.start()?;
-            loaded.cluster.settle()?;
         }
     }
     let latencies_ms = loaded.progress.take_latencies_ms();
