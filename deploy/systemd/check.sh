@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Does here what systemd would do, where it does not run: has the units read, starts the node and
-# the trial of a backup by their ExecStart lines as a user without rights, with the credentials that
-# the units name, and looks whether the node asks the kernel for more than its unit allows.
-# Needs root, systemd-analyze and strace; `medulla` is the one on the PATH.
+# Does here what systemd would do, where it does not run: has the units read, starts the node, its
+# backup and the trial of that by their ExecStart lines as a user without rights, with the
+# credentials that the units name, and looks whether the node asks the kernel for more than its unit
+# allows. Needs root, systemd-analyze and strace; `medulla` is the one on the PATH.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 medulla="$(command -v medulla)"
@@ -40,7 +40,7 @@ mkdir "$root/units"
 for unit in "$here"/*.service "$here"/*.timer; do
   below "$(cat "$unit")" > "$root/units/$(basename "$unit")"
 done
-sed -i 's/^User=.*/User=nobody/; s/^Group=.*/Group=nogroup/' "$root/units/medulla.service"
+sed -i 's/^User=.*/User=nobody/; s/^Group=.*/Group=nogroup/' "$root"/units/medulla{,-backup}.service
 systemd-analyze verify "$root"/units/*
 
 echo "== the node"
@@ -70,10 +70,16 @@ started medulla.service "" strace --follow-forks --summary-only --summary-column
 curl --cacert "$root/etc/medulla/authority.pem" --fail --silent --retry 60 --retry-delay 1 \
   --retry-all-errors https://localhost:8443/ready
 echo
-backup=(backup --data "$root/var/lib/medulla" --out "$root/backup/newest")
-medulla "${backup[@]}" --root-key "$root/mnt/keys/root.key" | tee "$root/backup.log"
+node=$!
 child() { pgrep --parent "$1"; }
-kill "$(child "$(child $!)")" # the node, which strace runs
+chown "$user" "$root/backup"
+started medulla-backup.service "" "$(below "$(setting medulla-backup.service ExecStart)")" \
+  > "$root/backup.log" 2>&1 &
+timeout 60 bash -c "until grep -qs ^following '$root/backup.log'; do sleep 0.2; done"
+kill "$(child $!)"
+wait $!
+ln -s followed "$root/backup/newest"
+kill "$(child "$(child $node)")" # the node, which strace runs
 wait %1
 
 echo "== what it asks the kernel for"
