@@ -87,13 +87,11 @@ async fn ask(
     for (name, condition) in QUESTIONS {
         let text = question(condition);
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-        let mut is_there = true;
         for _ in 0..ROUNDS {
             let (told, used) = own.ask(&text, folder).await?;
             ours.push(used);
-            let other = if is_there { duckdb.ask(&text, folder).await.ok() } else { None };
-            is_there = other.is_some();
-            if let Some((other, used)) = other {
+            if let Some(duckdb) = &duckdb {
+                let (other, used) = duckdb.ask(&text, folder).await?;
                 check_same(&told, &other)?;
                 theirs.push(used);
             }
@@ -110,9 +108,9 @@ async fn ask(
             "duckdb": shown(theirs),
         });
         figures.insert(name.to_owned(), figure);
-        if !is_there {
-            figures.insert("notes".to_owned(), json!([engine::INSTALL_DUCKDB]));
-        }
+    }
+    if duckdb.is_none() {
+        figures.insert("notes".to_owned(), json!([engine::INSTALL_DUCKDB]));
     }
     Ok(figures.into())
 }

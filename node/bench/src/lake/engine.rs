@@ -29,12 +29,14 @@ const LOOKS_MAX: u32 = 360_000;
 /// Two sums of many numbers in another order differ by less than this share.
 const SAME_SHARE: f64 = 1e-9;
 
-/// Asks DuckDB; its arguments are the files as SQL, and the question.
+/// Asks DuckDB; its arguments are the files as SQL, and the question. After two seconds it would
+/// draw its progress into the answer.
 const PYTHON: &str = "
 import sys
 import duckdb
 
 duckdb.execute(f\"SET threads TO {sys.argv[1]}\")
+duckdb.execute(\"SET enable_progress_bar = false\")
 duckdb.execute(\"SET TimeZone = 'UTC'\")
 duckdb.execute(f\"CREATE VIEW observation AS SELECT * FROM read_parquet({sys.argv[2]})\")
 print(','.join(str(value) for value in duckdb.execute(sys.argv[3]).fetchone()))
@@ -97,12 +99,14 @@ impl Engine {
         Some(Self { program, arguments: arguments.map(str::to_owned).to_vec() })
     }
 
-    /// DuckDB as Python has it, over these files.
-    pub(super) fn duckdb(files: &[PathBuf]) -> Self {
+    /// DuckDB as Python has it, over these files; `None`: Python does not have it.
+    pub(super) fn duckdb(files: &[PathBuf]) -> Option<Self> {
+        let found = Command::new("python3").args(["-c", "import duckdb"]).output();
+        found.ok().filter(|found| found.status.success())?;
         let files = files.iter().map(|path| format!("'{}'", path.display()));
         let files = format!("[{}]", files.collect::<Vec<_>>().join(","));
         let arguments = ["-c", PYTHON, THREADS, &files].map(str::to_owned).to_vec();
-        Self { program: PathBuf::from("python3"), arguments }
+        Some(Self { program: PathBuf::from("python3"), arguments })
     }
 
     /// Asks in a process of its own.
