@@ -16,6 +16,7 @@ pub mod goals;
 pub mod guard;
 pub mod histogram;
 pub mod http;
+pub mod instructions;
 pub mod lake;
 pub mod limits;
 pub mod load;

@@ -97,6 +97,9 @@ pub(crate) struct Arguments {
     /// Run the reference implementations too, in turns with the node
     #[arg(long)]
     compare: bool,
+    /// Fail when `instructions` counts more than 3 % above or below this
+    #[arg(long, value_name = "N")]
+    pub(crate) expect: Option<u64>,
     /// Smaller and shorter, for `all`
     #[arg(long)]
     pub(crate) quick: bool,
@@ -168,6 +171,11 @@ pub(crate) enum Workload {
     Console,
     /// SQL over a lake of observations, beside DuckDB; what writing a lake costs a node
     Lake,
+    /// Instructions for one observation, counted by valgrind
+    Instructions,
+    /// What `instructions` counts
+    #[value(hide = true)]
+    Counted,
     /// Everything, each figure beside its goal
     All,
     /// Makes the data that others measure on (needs --data)
@@ -201,6 +209,8 @@ impl Workload {
             | Self::Overload
             | Self::Security
             | Self::Lake
+            | Self::Instructions
+            | Self::Counted
             | Self::All
             | Self::Prepare => 10_000,
         }

@@ -13,8 +13,8 @@ use clap::Parser;
 use node_bench::goals::{self, Sizes};
 use node_bench::steady::{self, Steady};
 use node_bench::{
-    BenchError, Durability, Plan, World, cluster, cold, console, failover, fhir, lake, overload,
-    prepare, queries, security,
+    BenchError, Durability, Plan, World, cluster, cold, console, failover, fhir, instructions,
+    lake, overload, prepare, queries, security,
 };
 use show::Screen;
 use tokio::signal::unix::{SignalKind, signal};
@@ -47,8 +47,11 @@ fn start(arguments: &Arguments, screen: Screen) -> Result<(), BenchError> {
     if plan.durability == Durability::None {
         show::note("--durability none: nothing is durable; a power cut loses what was answered");
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    runtime.map_err(failed)?.block_on(async {
+    let mut runtime = match arguments.workload == Workload::Counted {
+        true => tokio::runtime::Builder::new_current_thread(),
+        false => tokio::runtime::Builder::new_multi_thread(),
+    };
+    runtime.enable_all().build().map_err(failed)?.block_on(async {
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
         tokio::select! {
@@ -91,6 +94,14 @@ async fn measure(
         Workload::Security => Box::pin(security::run(world, plan)).await?,
         Workload::Lake => Box::pin(lake::run(world, plan, &|line| show::note(line))).await?,
         Workload::Console => Box::pin(console::run(world, plan)).await?,
+        Workload::Instructions => {
+            let mut report = instructions::run(&world.bench)?;
+            let compared = arguments.expect.map(|count| instructions::compare(&mut report, count));
+            return show::report(report, screen).and(compared.unwrap_or(Ok(())));
+        }
+        Workload::Counted => {
+            return Box::pin(instructions::counted(world, arguments.events.unwrap_or(0))).await;
+        }
         Workload::All => {
             let sizes = if arguments.quick { Sizes::QUICK } else { Sizes::FULL };
             let progress = |run: &str| show::note(format!("measuring {run}"));
