@@ -84,7 +84,7 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         }
         gateway.runtime.judge_by(Arc::clone(&guard.policies) as Arc<dyn Judge>);
     }
-    node_ingest::people::begin(&gateway).await;
+    prepare_intake(&gateway).await;
     let mut node = Node {
         mllp: listeners.mllp.as_ref().and_then(|listener| listener.local_address().ok()),
         http: listeners.http.as_ref().and_then(|listener| listener.local_address().ok()),
@@ -132,6 +132,12 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
     node.look_after_data(&environment, &config);
     look_after_security(&mut node, guard, (&environment, &config));
     Ok(node)
+}
+
+/// What has to be in the store before the first message is taken in.
+async fn prepare_intake(gateway: &Gateway) {
+    node_ingest::people::begin(gateway).await;
+    node_ingest::outbound::begin(gateway).await;
 }
 
 /// Keeps keys and the directory of identities as they are stated.

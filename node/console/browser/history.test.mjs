@@ -26,6 +26,12 @@ before(async () => {
 after(() => browser.close());
 
 test("a refused message is seen, and sent again when the receiver is mended", async () => {
+  const refused = async () => {
+    const answer = await fetch(`${node.url}/api/v1/receivers`, { headers: { "x-medulla-purpose": "HSYSADMIN" } });
+    return (await answer.json()).receivers[0].refused.length;
+  };
+  for (let tries = 0; tries < 200 && !await refused(); tries++) await new Promise((later) => setTimeout(later, 100));
+  assert.equal(await refused(), 1, "what came in the first moment after the start is sent too");
   const page = await visitor();
   await page.goto(`${node.url}/console/receivers`);
   await page.getByText("Refuses").or(page.getByText("AE")).first().waitFor();

@@ -19,6 +19,7 @@ mod status;
 
 pub use limits::RECEIVERS_MAX;
 pub use receiver::{Receiver, Wanted};
+pub use serve::begin;
 
 pub(crate) use choose::hear;
 pub(crate) use limits::WAITING_MAX;

@@ -17,6 +17,18 @@ use crate::subscriptions::Dial;
 use crate::subscriptions::register::ends;
 use crate::subscriptions::rows as events;
 
+/// Enrols new receivers before the node takes anything in: senders empty their queues in the first
+/// moment after a start, which is sooner than the service's first turn.
+pub async fn begin(gateway: &Gateway) {
+    if gateway.limits.receivers.is_empty() {
+        return;
+    }
+    let enrolled = async { enrol(gateway, &gateway.runtime.snapshot().await?).await };
+    if let Err(error) = Box::pin(enrolled).await {
+        tracing::warn!(code = %error.code, "new receivers hear only from when the store is back");
+    }
+}
+
 /// Who receives: those that this node's configuration names are enrolled, from now on. One that
 /// another node enrolled hears on, so that nothing is missing where configurations differ.
 ///
