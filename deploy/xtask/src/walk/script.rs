@@ -7,7 +7,7 @@ use super::page::{Block, Page};
 
 /// Folders that the pages have on a real machine.
 const MACHINE: [&str; 6] =
-    ["/etc/medulla", "/var/lib/medulla", "/backup", "/mnt/keys", "/run/keys", "/tmp/tried"];
+    ["/etc/medulla", "/var/lib/medulla", "/backup", "/mnt/keys", "/run/keys", "/tmp/"];
 
 /// What begins every script. Whatever was started in the background ends with it, and the output of
 /// a block that failed is shown.
@@ -125,6 +125,7 @@ mod tests {
         for (text, wanted) in [
             ("cp /etc/medulla/a ./backup /backup/x", "cp /w/etc/medulla/a ./backup /w/backup/x"),
             ("data = \"/var/lib/medulla\"", "data = \"/w/var/lib/medulla\""),
+            ("restore --data /tmp/then", "restore --data /w/tmp/then"),
             ("curl http://node/backup /etc/hosts", "curl http://node/backup /etc/hosts"),
         ] {
             assert_eq!(below(text, folder), wanted);
