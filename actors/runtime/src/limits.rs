@@ -10,6 +10,8 @@ pub const COMMIT_QUEUE_UNITS_MAX: usize = 32_768;
 pub const BATCH_UNITS_MAX: usize = 4_096;
 /// Bytes of mutations after which a batch is closed.
 pub const BATCH_BYTES_WANTED_MAX: usize = 1_000_000;
+/// Reads of one kind that a batch has under way at once, before it is sent.
+pub const BATCH_READS_AT_ONCE_MAX: usize = 256;
 /// Time that the store should take for one batch, where smaller ones end sooner, microseconds.
 pub const BATCH_MICROS_WANTED_MAX: u64 = 25_000;
 /// How long it is believed what batches of a size took, microseconds.

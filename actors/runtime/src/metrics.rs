@@ -67,10 +67,12 @@ counters! {
     commands_overloaded, "medulla_runtime_commands_overloaded_total";
     /// Events written to journals.
     events_recorded, "medulla_runtime_events_recorded_total";
-    /// Observations written to journals.
+    /// Batches that are durable.
     batches_committed, "medulla_runtime_batches_committed_total";
     /// Units in committed batches.
     units_committed, "medulla_runtime_units_committed_total";
+    /// Rows that committed batches wrote or cleared.
+    rows_committed, "medulla_runtime_rows_committed_total";
     /// Batches that failed.
     batches_failed, "medulla_runtime_batches_failed_total";
     /// Audit records written (AUD-1).

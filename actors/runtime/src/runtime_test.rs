@@ -11,6 +11,7 @@ mod order;
 mod pipeline;
 mod remote;
 mod residency;
+mod round_trips;
 mod world;
 
 use actors_device::{Device, command as device};

@@ -17,6 +17,8 @@ pub struct Counters {
     pub batches: u64,
     /// Units in those batches.
     pub units: u64,
+    /// Rows that they wrote or cleared.
+    pub rows: u64,
     /// Events written to journals.
     pub events: u64,
     /// Audit records written.
@@ -38,6 +40,7 @@ impl Counters {
             log_bytes: stats.log_bytes,
             batches: metrics.batches_committed.get(),
             units: metrics.units_committed.get(),
+            rows: metrics.rows_committed.get(),
             events: metrics.events_recorded.get(),
             audit_records: metrics.audit_records.get(),
             store_is_elsewhere: store.is_none(),
@@ -54,6 +57,7 @@ impl Counters {
             log_bytes: added(self.log_bytes, earlier.log_bytes),
             batches: added(self.batches, earlier.batches),
             units: added(self.units, earlier.units),
+            rows: added(self.rows, earlier.rows),
             events: added(self.events, earlier.events),
             audit_records: added(self.audit_records, earlier.audit_records),
             store_is_elsewhere: self.store_is_elsewhere,
@@ -68,6 +72,7 @@ impl Counters {
         self.log_bytes += other.log_bytes;
         self.batches += other.batches;
         self.units += other.units;
+        self.rows += other.rows;
         self.events += other.events;
         self.audit_records += other.audit_records;
     }

@@ -86,6 +86,7 @@ impl Report {
             self.set(name, if counters.store_is_elsewhere { Value::Null } else { value });
         }
         self.set("units_per_batch", ratio(counters.units, counters.batches));
+        self.set("rows_per_op", ratio(counters.rows, operations));
         self.set("batches", counters.batches);
         self.set("events", counters.events);
         self.set("audit_records", counters.audit_records);

@@ -24,7 +24,7 @@ use futures::FutureExt;
 use futures::stream::{FuturesOrdered, StreamExt};
 use node_env::Clock;
 use node_env::squeezed;
-use presence::{Presence, check, is_open, note_presence, presence, stale};
+use presence::{Presence, check, fences, is_open, note_presence, presence, stale};
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 use settling::{read_failure, settle_done, settle_failed};
@@ -72,6 +72,8 @@ struct Ended {
     units: Vec<Unit>,
     /// Audit records in it.
     audited: u64,
+    /// Rows that it wrote or cleared.
+    rows: usize,
     /// Of which shard each unit was, and whether it changed anything.
     counted: Vec<(ShardId, bool)>,
     /// It said what was read, and nothing else.
@@ -305,15 +307,19 @@ impl Pipeline {
         let parts = &mut self.parts;
         let snapshot = parts.store.begin().await.map_err(read_failure)?;
         let Asked { keys, guards, shards } = asked;
-        let present = presence(&*snapshot, &self.written, keys).await.map_err(read_failure)?;
-        let stale = stale(&*snapshot, &guards).await.map_err(read_failure)?;
+        let (present, stale, owners) = futures::try_join!(
+            presence(&*snapshot, &self.written, keys),
+            stale(&*snapshot, &guards),
+            fences(&*snapshot, &self.ownership, &shards),
+        )
+        .map_err(read_failure)?;
         let mut lost = Vec::new();
         if self.in_doubt {
             // What failed may have failed because of a new owner, whose log is not ours to read.
-            for shard in self.ownership.shards() {
-                if let Fence::Lost =
-                    self.ownership.check(&*snapshot, shard).await.map_err(read_failure)?
-                {
+            let held = self.ownership.shards();
+            let owners = fences(&*snapshot, &self.ownership, &held).await.map_err(read_failure)?;
+            for (shard, fence) in held.into_iter().zip(owners) {
+                if let Fence::Lost = fence {
                     parts.logs.remove(shard);
                     lost.push(shard);
                 }
@@ -334,8 +340,8 @@ impl Pipeline {
         request.read_conflicts.extend(stored.map(|key| KeyRange::single(key)));
         let guarded = guards.iter().filter(|guard| !stale.contains(guard)).flat_map(Guard::rows);
         request.read_conflicts.extend(guarded.map(|(key, _)| KeyRange::single(&key)));
-        for shard in shards {
-            match self.ownership.check(&*snapshot, shard).await.map_err(read_failure)? {
+        for (shard, fence) in shards.into_iter().zip(owners) {
+            match fence {
                 Fence::Ours(range) => request.read_conflicts.push(range),
                 Fence::Lost => lost.push(shard),
             }
@@ -372,16 +378,17 @@ impl Pipeline {
         request.mutations.extend(audit.head_rows(&parts.logs, at));
         request.read_conflicts.extend(audit.first_leaves());
         parts.logs.adopt(audit);
+        let rows = request.mutations.len();
         let commit = parts.metrics.timed(&parts.clock, parts.store.commit(request));
         self.written.push_back(present);
         let (units, began_micros) = (accepted, parts.clock.monotonic_micros());
         let ended =
-            move |result| Ended { units, audited, counted, only_reads, began_micros, result };
+            move |result| Ended { units, audited, rows, counted, only_reads, began_micros, result };
         self.in_flight.push_back(commit.map(ended).boxed());
     }
 
     fn settle(&mut self, ended: Ended) {
-        let Ended { units, audited, counted, only_reads, began_micros, result } = ended;
+        let Ended { units, audited, rows, counted, only_reads, began_micros, result } = ended;
         self.written.pop_front();
         shortage::note(&self.parts.metrics, &result, only_reads);
         match result {
@@ -389,6 +396,7 @@ impl Pipeline {
                 let now_micros = self.parts.clock.monotonic_micros();
                 self.batch_time.note(units.len(), (began_micros, now_micros));
                 self.parts.metrics.audit_records.add(audited);
+                self.parts.metrics.rows_committed.add(rows.try_into().unwrap_or(u64::MAX));
                 let by_shard = &self.parts.metrics.by_shard;
                 counted.into_iter().for_each(|(shard, changes)| by_shard.count(shard, changes));
                 settle_done(&self.parts, units, committed.version);

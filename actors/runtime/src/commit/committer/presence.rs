@@ -1,16 +1,38 @@
 //! What a batch finds in the store before it is sent: rows that preconditions ask about, as the
-//! batches in flight leave them, and the guards of groups with members elsewhere.
+//! batches in flight leave them, the guards of groups with members elsewhere, and the owners of its
+//! shards. All is read at once: over a network, every read that waits for another is a round trip
+//! for which nothing is committed.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use actors_store::{KeyRange, Mutation, ReadError, Snapshot};
 use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use schema_types::ids::ShardId;
 
 use crate::commit::marks::Guard;
+use crate::commit::ownership::{Fence, Ownership};
 use crate::commit::unit::{CommitFailure, Precondition, Work};
+use crate::limits::BATCH_READS_AT_ONCE_MAX;
 
 /// Whether keys hold a value, by key.
 pub(super) type Presence = BTreeMap<Bytes, bool>;
+
+/// What reads find, in their order.
+async fn together<T>(
+    reads: Vec<impl Future<Output = Result<T, ReadError>>>,
+) -> Result<Vec<T>, ReadError> {
+    stream::iter(reads).buffered(BATCH_READS_AT_ONCE_MAX).try_collect().await
+}
+
+/// What the store says of the owner of each shard (OWN-1).
+pub(super) async fn fences(
+    snapshot: &dyn Snapshot,
+    ownership: &Ownership,
+    shards: &[ShardId],
+) -> Result<Vec<Fence>, ReadError> {
+    together(shards.iter().map(|shard| ownership.check(snapshot, *shard)).collect()).await
+}
 
 /// What batches in flight made of the asked keys, else what is stored.
 pub(super) async fn presence(
@@ -18,15 +40,16 @@ pub(super) async fn presence(
     written: &VecDeque<Presence>,
     asked: Vec<Bytes>,
 ) -> Result<Presence, ReadError> {
-    let mut present = BTreeMap::new();
+    let (mut present, mut unknown) = (BTreeMap::new(), Vec::new());
     for key in asked {
         let newest = written.iter().rev().find_map(|keys| keys.get(&key).copied());
-        let holds = match newest {
-            Some(holds) => holds,
-            None => snapshot.get(&key).await?.is_some(),
-        };
-        present.insert(key, holds);
+        match newest {
+            Some(holds) => present.extend([(key, holds)]),
+            None => unknown.push(key),
+        }
     }
+    let stored = together(unknown.iter().map(|key| snapshot.get(key)).collect()).await?;
+    present.extend(unknown.into_iter().zip(stored.iter().map(Option::is_some)));
     Ok(present)
 }
 
@@ -96,14 +119,13 @@ pub(super) async fn stale(
     snapshot: &dyn Snapshot,
     guards: &[Guard],
 ) -> Result<Vec<Guard>, ReadError> {
-    let mut stale = Vec::new();
-    for guard in guards {
-        for (key, expected) in guard.rows() {
-            if snapshot.get(&key).await?.as_ref() != Some(expected) {
-                stale.push(guard.clone());
-                break;
-            }
-        }
-    }
-    Ok(stale)
+    let held = together(guards.iter().map(|guard| holds(snapshot, guard)).collect()).await?;
+    Ok(guards.iter().zip(held).filter(|(_, holds)| !holds).map(|(one, _)| one.clone()).collect())
+}
+
+async fn holds(snapshot: &dyn Snapshot, guard: &Guard) -> Result<bool, ReadError> {
+    let [(owner_key, owner), (mark_key, mark)] = guard.rows();
+    let stored = futures::try_join!(snapshot.get(&owner_key), snapshot.get(&mark_key))?;
+    let is_marked = stored.1.as_ref() == Some(mark);
+    Ok(stored.0.as_ref() == Some(owner) && is_marked)
 }

@@ -26,7 +26,7 @@ pub(super) fn help(name: &str) -> String {
 }
 
 /// Names in order, with their sentences.
-const HELP: [(&str, &str); 117] = [
+const HELP: [(&str, &str); 118] = [
     ("medulla_audit_feed_failures_total", "Times that the audit repository took nothing"),
     ("medulla_audit_feed_records_total", "Audit records that the repository took"),
     (
@@ -152,6 +152,7 @@ const HELP: [(&str, &str); 117] = [
     ("medulla_runtime_resident_devices", "Devices in memory"),
     ("medulla_runtime_resident_facilities", "Facilities in memory"),
     ("medulla_runtime_resident_patients", "Patients in memory"),
+    ("medulla_runtime_rows_committed_total", "Rows that durable transactions wrote or cleared"),
     ("medulla_runtime_shards_lost_total", "Shards that turned out to be another node's"),
     ("medulla_runtime_snapshots_written_total", "Snapshots of entities written"),
     ("medulla_runtime_store_is_full", "1 while the disk has no room for writes; reading goes on"),

@@ -1,0 +1,79 @@
+//! What a batch costs over a network: its reads wait for the store, not for each other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actors_patient::Patient;
+use actors_store::{
+    CommitFuture, CommitRequest, MemoryStore, RangePage, RangeQuery, ReadFuture, Snapshot, Store,
+    Version, keys,
+};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::try_join_all;
+use tokio::time::{Instant, sleep};
+
+use super::world::{World, envelope, patient, potassium};
+use crate::{Attachments, Precondition, Runtime, RuntimeConfig, SubmitError};
+
+const ROUND_TRIP: Duration = Duration::from_millis(10);
+
+/// Answers everything after one round trip of simulated time.
+struct Far<T>(T);
+
+async fn later<T>(answer: impl Future<Output = T>) -> T {
+    sleep(ROUND_TRIP).await;
+    answer.await
+}
+
+impl Store for Far<Arc<MemoryStore>> {
+    fn begin(&self) -> ReadFuture<'_, Arc<dyn Snapshot>> {
+        async { Ok(Arc::new(Far(later(self.0.begin()).await?)) as Arc<dyn Snapshot>) }.boxed()
+    }
+
+    fn commit(&self, request: CommitRequest) -> CommitFuture {
+        later(self.0.commit(request)).boxed()
+    }
+}
+
+impl Snapshot for Far<Arc<dyn Snapshot>> {
+    fn version(&self) -> Version {
+        self.0.version()
+    }
+
+    fn get<'a>(&'a self, key: &'a [u8]) -> ReadFuture<'a, Option<Bytes>> {
+        later(self.0.get(key)).boxed()
+    }
+
+    fn range(&self, query: RangeQuery) -> ReadFuture<'_, RangePage> {
+        later(self.0.range(query)).boxed()
+    }
+}
+
+/// A result as an HL7 message brings it: taken once, and only while the message has no mark.
+async fn send(runtime: &Runtime, (number, round): (u32, u32)) -> Result<(), SubmitError> {
+    let (name, entity) = (format!("m{number}-{round}"), patient(&format!("p{number}")));
+    let preconditions = vec![Precondition::Absent(keys::message_done("t", "lab", &name))];
+    let attachments = Attachments { once: true, preconditions, ..Attachments::default() };
+    let envelope = envelope(entity, &name, runtime.now(), potassium(40, round));
+    runtime.submit::<Patient>(envelope, attachments).await.map(drop)
+}
+
+#[tokio::test(start_paused = true)]
+async fn round_trips_of_a_batch_do_not_grow_with_its_messages_and_shards() {
+    let world = World::new();
+    let store = Arc::new(Far(Arc::clone(&world.store)));
+    let runtime = world.start_over(store, RuntimeConfig::default()).await;
+    let all = |round| {
+        try_join_all((0..200).map(|number| send(&runtime, (number, round))).collect::<Vec<_>>())
+    };
+    all(0).await.unwrap();
+    let began = Instant::now();
+    send(&runtime, (0, 1)).await.unwrap();
+    let alone = began.elapsed();
+    // A version and the mark of the command; a version and the reads of the batch; the commit.
+    assert_eq!(alone, ROUND_TRIP * 5);
+    let began = Instant::now();
+    all(2).await.unwrap();
+    assert!(began.elapsed() <= alone * 2, "{:?}", began.elapsed());
+}
