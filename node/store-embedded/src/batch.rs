@@ -12,7 +12,8 @@ use crate::limits::{BATCH_UNSORTED_MAX, CHUNK_KEPT_BYTES};
 use crate::merge::Direction;
 use crate::part::Part;
 use crate::record::{self, Change};
-use crate::row::{Row, SearchKey, append, by_key, same_key};
+use crate::row::{Row, SearchKey, append, same_key};
+use crate::sort::sort;
 use crate::view::Layers;
 
 /// The chunk of the record that is being written.
@@ -222,7 +223,7 @@ impl Batch {
     /// Sorts by key; rows of one key stay in the order in which they came.
     fn sort(&mut self) {
         let chunks = (&self.record[..], &self.extra[..], &self.taken[..]);
-        self.rows.sort_by(|first, second| by_key(first, second, |chunk| bytes_of(chunks, chunk)));
+        sort(&mut self.rows, |chunk| bytes_of(chunks, chunk));
         self.sorted = self.rows.len();
     }
 

@@ -25,6 +25,7 @@ mod run;
 mod segment;
 mod sequel;
 mod signal;
+mod sort;
 mod stages;
 mod stats;
 mod store;

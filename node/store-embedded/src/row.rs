@@ -1,8 +1,6 @@
 //! Rows: where a version of a key lies in memory, small and movable. The bytes themselves lie in
 //! chunks, most of which are log records as they were written; a row only points into them.
 
-use std::cmp::Ordering;
-
 use actors_store::Version;
 use bytes::Bytes;
 
@@ -127,14 +125,6 @@ pub(crate) fn append(to: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
     }
     to.extend_from_slice(key);
     to.extend_from_slice(value.unwrap_or_default());
-}
-
-/// Order by key, of rows whose chunks are found by a function.
-pub(crate) fn by_key<'a>(first: &Row, second: &Row, bytes: impl Fn(u32) -> &'a [u8]) -> Ordering {
-    first
-        .prefix
-        .cmp(&second.prefix)
-        .then_with(|| first.key(bytes(first.chunk)).cmp(second.key(bytes(second.chunk))))
 }
 
 /// Whether two rows have the same key.
