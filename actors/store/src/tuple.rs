@@ -94,6 +94,12 @@ impl TupleWriter {
 
     fn escaped(&mut self, code: u8, bytes: &[u8]) {
         self.bytes.push(code);
+        // Without an early end, so that many bytes are looked at in one step.
+        if bytes.iter().fold(true, |is_plain, byte| is_plain & (*byte != 0)) {
+            self.bytes.extend_from_slice(bytes);
+            self.bytes.push(0);
+            return;
+        }
         let mut parts = bytes.split(|byte| *byte == 0);
         self.bytes.extend_from_slice(parts.next().unwrap_or_default());
         for part in parts {

@@ -94,7 +94,9 @@ impl MessageDigest {
     /// Lower-case hexadecimal form, 64 characters.
     #[must_use]
     pub fn to_hex(self) -> String {
-        hex::encode(self.0)
+        let mut digits = [0; 64];
+        let written = hex::encode_to_slice(self.0, &mut digits).ok();
+        written.and_then(|()| str::from_utf8(&digits).ok()).unwrap_or_default().to_owned()
     }
 }
 
@@ -292,7 +294,8 @@ impl fmt::Debug for EntityId {
 }
 
 fn safe_key(raw: &str) -> SmolStr {
-    let is_safe = |character: char| character.is_ascii_alphanumeric() || ".-".contains(character);
+    let is_safe =
+        |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '-');
     if !raw.is_empty() && raw.len() <= ENTITY_KEY_BYTES_MAX && raw.chars().all(is_safe) {
         return SmolStr::new(raw);
     }

@@ -10,33 +10,45 @@ const EMPTY_STRUCT: u64 = 0xffff_fffc;
 /// Longest run of words that one count byte names.
 const RUN_WORDS_MAX: usize = 255;
 
+/// The highest bit of each byte of a word.
+const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
+
+/// How many bytes follow a tag: not every processor counts bits in one step.
+const BYTES_OF_TAG: [u8; 256] = {
+    let (mut counts, mut tag) = ([0; 256], 1);
+    while tag < counts.len() {
+        counts[tag] = counts[tag & (tag - 1)] + 1;
+        tag += 1;
+    }
+    counts
+};
+
 /// Fills `out` with the canonical words of the message in `segment`, its root pointer first:
 /// objects in the order of the pointers to them, without trailing nothing. `None` when the message
 /// needs the general way: it has pointers to other segments or to capabilities.
 pub(crate) fn canonical(segment: &[u8], out: &mut Vec<u64>) -> Option<()> {
     out.clear();
     out.push(0);
-    WordSource(segment).copy(0, out, 0)
+    WordSource(segment.as_chunks().0).copy(0, out, 0)
 }
 
 /// A segment of a message, read by words.
 #[derive(Clone, Copy)]
-struct WordSource<'a>(&'a [u8]);
+struct WordSource<'a>(&'a [[u8; WORD_BYTES]]);
 
-impl WordSource<'_> {
+impl<'a> WordSource<'a> {
     fn word(self, place: usize) -> Option<u64> {
-        let begin = place.checked_mul(WORD_BYTES)?;
-        let bytes = self.0.get(begin..)?.first_chunk::<WORD_BYTES>()?;
-        Some(u64::from_le_bytes(*bytes))
+        self.0.get(place).copied().map(u64::from_le_bytes)
+    }
+
+    fn words(self, begin: usize, count: usize) -> Option<&'a [[u8; WORD_BYTES]]> {
+        self.0.get(begin..)?.get(..count)
     }
 
     /// How many of `count` words from `begin` are left without trailing zero words.
     fn significant(self, begin: usize, count: usize) -> Option<usize> {
-        let mut count = count;
-        while count > 0 && self.word(begin + count - 1)? == 0 {
-            count -= 1;
-        }
-        Some(count)
+        let last = self.words(begin, count)?.iter().rposition(|word| *word != [0; WORD_BYTES]);
+        Some(last.map_or(0, |last| last + 1))
     }
 
     /// Copies what the pointer at `at` points to behind the end of `out`, and a pointer to it to
@@ -73,11 +85,13 @@ impl WordSource<'_> {
         to: usize,
         (data_kept, pointers_kept): (usize, usize),
     ) -> Option<()> {
-        for index in 0..data_kept {
-            out[to + index] = self.word(begin + index)?;
+        for (place, word) in out.get_mut(to..)?.iter_mut().zip(self.words(begin, data_kept)?) {
+            *place = u64::from_le_bytes(*word);
         }
-        for index in 0..pointers_kept {
-            self.copy(begin + data + index, out, to + data_kept + index)?;
+        for (index, pointer) in self.words(begin + data, pointers_kept)?.iter().enumerate() {
+            if *pointer != [0; WORD_BYTES] {
+                self.copy(begin + data + index, out, to + data_kept + index)?;
+            }
         }
         Some(())
     }
@@ -101,9 +115,8 @@ impl WordSource<'_> {
             _ => return self.copy_structs(begin, out, place),
         };
         out[place] = offset(place, to)? | 1 | (pointer & !0xffff_ffff);
-        for index in 0..(count * bits).div_ceil(64) {
-            out.push(self.word(begin + index)?);
-        }
+        let words = self.words(begin, (count * bits).div_ceil(64))?;
+        out.extend(words.iter().map(|word| u64::from_le_bytes(*word)));
         Some(())
     }
 
@@ -170,16 +183,19 @@ fn pack_words(words: &[u64], out: &mut [u8], begin: usize) -> Option<usize> {
     while let Some((word, behind)) = rest.split_first() {
         rest = behind;
         // All nine bytes are written and the next word takes over from the last one that counts.
-        let place = out.get_mut(at..)?.first_chunk_mut::<{ WORD_BYTES + 1 }>()?;
-        let (mut tag, mut length) = (0_u8, 1);
-        for (bit, byte) in (0..8).zip(word.to_le_bytes()) {
-            let is_set = u8::from(byte != 0);
-            place[length] = byte;
-            length += usize::from(is_set);
-            tag |= is_set << bit;
+        let (first, place) = out.get_mut(at..)?.split_first_mut()?;
+        let place = place.first_chunk_mut::<WORD_BYTES>()?;
+        let (tag, bytes) = (tag_of(*word), word.to_le_bytes());
+        (*first, *place) = (tag, bytes);
+        at += 1 + usize::from(BYTES_OF_TAG[usize::from(tag)]);
+        // Texts and small numbers have their zeros at the end.
+        if tag & tag.wrapping_add(1) != 0 {
+            let mut length = 0;
+            for byte in bytes {
+                place[length % WORD_BYTES] = byte;
+                length += usize::from(byte != 0);
+            }
         }
-        place[0] = tag;
-        at += length;
         let run = match tag {
             0 => run_length(rest, |word| word == 0),
             0xff => run_length(rest, has_one_zero_byte_at_most),
@@ -204,5 +220,16 @@ fn run_length(words: &[u64], belongs: impl Fn(u64) -> bool) -> usize {
 }
 
 fn has_one_zero_byte_at_most(word: u64) -> bool {
-    word.to_le_bytes().iter().filter(|byte| **byte == 0).count() <= 1
+    let zeros = !set_bytes(word) & HIGH_BITS;
+    zeros & zeros.wrapping_sub(1) == 0
+}
+
+/// The highest bit of each byte that is not zero.
+const fn set_bytes(word: u64) -> u64 {
+    (((word & !HIGH_BITS) + !HIGH_BITS) | word) & HIGH_BITS
+}
+
+/// One bit for each byte that is not zero: the product gathers them in its highest byte.
+const fn tag_of(word: u64) -> u8 {
+    (set_bytes(word) >> 7).wrapping_mul(0x0102_0408_1020_4080).to_be_bytes()[0]
 }

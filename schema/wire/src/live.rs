@@ -125,8 +125,10 @@ impl<'a> RowWriter<'a> {
             let slot = left.trailing_zeros();
             left &= left - 1;
             let bits = self.slots[slot as usize].to_le_bytes();
-            let is_wide = self.wide >> slot & 1 == 1;
-            row.extend_from_slice(if is_wide { &bits } else { &bits[..2] });
+            row.extend_from_slice(&bits[..2]);
+            if self.wide >> slot & 1 == 1 {
+                row.extend_from_slice(&bits[2..]);
+            }
         }
         for (_, text) in &self.texts[..self.text_count] {
             row.extend_from_slice(text.as_bytes());

@@ -34,6 +34,8 @@ impl Default for Statement {
 
 /// A value of a known measure, with what is needed to explain its use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+// As it stands: what scores read lies together in the first 64 bytes, before the origin.
+#[repr(C)]
 pub struct MeasuredValue {
     /// The value in the measure's unit.
     pub value: Decimal,
