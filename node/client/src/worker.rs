@@ -244,7 +244,8 @@ impl Link {
         }
         self.patients.borrow_mut().clear();
         let limit = Duration::from_millis(CONNECT_MS_MAX);
-        let connecting = tokio::time::timeout(limit, self.connect());
+        // Rare and large, and every call has room for it: on the heap.
+        let connecting = tokio::time::timeout(limit, Box::pin(self.connect()));
         let fresh = connecting.await.map_err(|_| disconnected("connecting took too long"))??;
         let login = fresh.login.clone();
         self.current.replace(Some(login.clone()));

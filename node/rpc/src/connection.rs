@@ -162,7 +162,7 @@ impl RpcConnection {
         let what = (subject(), need.action(), REFUSED);
         let record = async { Ok(self.service.refuse(&access.caller, what, failure).await) };
         // Rare and large: on the heap, so that the usual call stays small.
-        let recorded = Box::pin(self.service.within(0, record)).await;
+        let recorded = self.service.within(0, record).await;
         Err(recorded.unwrap_or_else(|unrecorded| unrecorded))
     }
 
@@ -180,7 +180,7 @@ impl RpcConnection {
         let failure = Failure::new(ErrorCode::AccessDenied, "no policy allows this");
         let what = (entity, action, REFUSED);
         let record = async { Ok(self.service.refuse(&access.caller, what, failure).await) };
-        let recorded = Box::pin(self.service.within(0, record)).await;
+        let recorded = self.service.within(0, record).await;
         Err(recorded.unwrap_or_else(|unrecorded| unrecorded))
     }
 

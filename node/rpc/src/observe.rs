@@ -38,7 +38,8 @@ const FIRST_SEGMENT_WORDS: u32 = 64;
 #[derive(Clone)]
 pub(crate) struct PendingObservation {
     origin: Origin,
-    observation: Observation,
+    /// Alone, as the command will hold it.
+    observations: Vec<Observation>,
     /// Whether the command is remembered.
     once: bool,
 }
@@ -65,8 +66,8 @@ pub(crate) fn take(
         content,
         message: None,
     };
-    let observation = observation(service, &origin, stated)?;
-    Ok(PendingObservation { origin, observation, once })
+    let observations = vec![observation(service, &origin, stated)?];
+    Ok(PendingObservation { origin, observations, once })
 }
 
 fn digest(stated: wire::new_observation::Reader<'_>) -> Result<MessageDigest, Failure> {
@@ -238,16 +239,16 @@ pub(crate) async fn submit(
     access: &AccessRights,
     (patient, taken): (EntityId, PendingObservation),
 ) -> Result<RecordedObservation, Failure> {
-    let PendingObservation { origin, observation, once } = taken;
-    let issues = observation.issues.clone();
-    let visit = observation
-        .encounter
-        .as_ref()
+    let PendingObservation { origin, observations, once } = taken;
+    let issues = observations.iter().flat_map(|one| one.issues.iter().copied()).collect();
+    let visit = observations
+        .iter()
+        .find_map(|one| one.encounter.as_ref())
         .map(|stay| VisitName { number: stay.as_str().to_owned(), ..VisitName::default() });
     let report = ObservationReport {
         operation: OPERATION.to_owned(),
         patch: None,
-        observations: vec![observation],
+        observations,
         provisional: true,
         labels: Vec::new(),
         visit,

@@ -113,7 +113,7 @@ impl patient::Server for PatientServer {
         let stated = (params.get_observation()?, command_id);
         let taken = observe::take(service, &self.access, stated);
         let work = observe::observe(service, &self.access, (&self.whom, taken));
-        let done = Box::pin(service.within(params.get_deadline_ms(), work)).await?;
+        let done = service.within(params.get_deadline_ms(), work).await?;
         done.write(results.get().init_receipt());
         Ok(())
     }

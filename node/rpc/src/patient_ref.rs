@@ -77,9 +77,17 @@ impl PatientRef {
         service: &Service,
         (caller, action): (&Caller, AuditAction),
     ) -> Result<EntityId, Failure> {
-        if let Some(found) = self.found.get() {
-            return Ok(found.clone());
+        match self.found.get() {
+            Some(found) => Ok(found.clone()),
+            None => Box::pin(self.look_up(service, (caller, action))).await,
         }
+    }
+
+    async fn look_up(
+        &self,
+        service: &Service,
+        (caller, action): (&Caller, AuditAction),
+    ) -> Result<EntityId, Failure> {
         let snapshot = service.gateway.runtime.snapshot().await?;
         let named = patient_named(&service.gateway, &*snapshot, &self.name).await?;
         drop(snapshot);

@@ -140,8 +140,17 @@ impl Service {
         .await
     }
 
-    /// Waits for a result at most as long as the caller does.
-    pub(crate) async fn within<T>(
+    /// Waits for a result at most as long as the caller does. The work goes to the heap first:
+    /// every future that holds it would have room for it twice, and be copied with it.
+    pub(crate) fn within<T>(
+        &self,
+        deadline_ms: u32,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> impl Future<Output = Result<T, Failure>> {
+        self.wait_for(deadline_ms, Box::pin(work))
+    }
+
+    async fn wait_for<T>(
         &self,
         deadline_ms: u32,
         work: impl Future<Output = Result<T, Failure>>,
@@ -222,7 +231,8 @@ impl Service {
         } else {
             AuditOutcome::Rejected(failure.code)
         };
-        match self.audit(caller, entity, (action, operation, outcome)).await {
+        // Rare, and every call has room for a refusal: on the heap.
+        match Box::pin(self.audit(caller, entity, (action, operation, outcome))).await {
             Ok(()) => failure,
             Err(unrecorded) => unrecorded,
         }

@@ -188,7 +188,7 @@ impl session::Server for SessionServer {
             work.push(async move {
                 let (whom, taken) = taken?;
                 let one = observe::observe(service, &this.access, (&whom, taken));
-                Box::pin(service.within(deadline_ms, one)).await
+                service.within(deadline_ms, one).await
             });
         }
         let done = join_all(work).await;

@@ -92,7 +92,7 @@ async fn settle(
     loop {
         tries += 1;
         let one = observe::observe(service, access, (&whom, taken.clone()));
-        match Box::pin(service.within(0, one)).await {
+        match service.within(0, one).await {
             Err(failure) if failure.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                 let wait = Duration::from_millis(failure.retry_after_ms.max(RETRY_AFTER_MS));
                 tokio::time::sleep(wait).await;
