@@ -86,7 +86,9 @@ pub async fn receive(
     raw: &[u8],
     channel: &'static str,
 ) -> ProcessedMessage {
-    if let Some(answered) = Box::pin(query::answer(gateway, caller, raw)).await {
+    if query::is_query(raw)
+        && let Some(answered) = Box::pin(query::answer(gateway, caller, raw)).await
+    {
         return answered;
     }
     let attempt = Box::pin(intake::take(gateway, caller, (raw, channel), "")).await;
@@ -135,8 +137,9 @@ async fn conclude(
         Ok(IntakeOutcome::Accepted(changes)) => (Disposition::Accepted, None, changes),
         Ok(IntakeOutcome::Duplicate) => (Disposition::Duplicate, None, Vec::new()),
         Err(failure) => {
+            let failed = (header.as_ref(), failure);
             let (disposition, failure) =
-                settle_failed(gateway, caller, (raw, channel), (header.as_ref(), failure)).await;
+                Box::pin(settle_failed(gateway, caller, (raw, channel), failed)).await;
             (disposition, Some(failure), Vec::new())
         }
     };

@@ -32,6 +32,11 @@ impl SegmentName {
         Self::new(*name)
     }
 
+    /// Whether it is this name.
+    pub(crate) fn is(self, name: &str) -> bool {
+        self.0 == name.as_bytes()
+    }
+
     /// The three characters.
     #[must_use]
     pub fn as_str(&self) -> &str {

@@ -92,6 +92,12 @@ impl Header {
         Some(Self::of(&first_line(bytes)?, &SourceZone::UTC))
     }
 
+    /// [`Header::message_type`] alone, of bytes that need not parse.
+    #[must_use]
+    pub fn salvage_type(bytes: &[u8]) -> Option<String> {
+        Some(first_line(bytes)?.field("MSH", 9).component(1).value())
+    }
+
     /// [`Header::source`] alone, of bytes that need not parse: what is known of a sender before its
     /// message is looked at.
     #[must_use]
@@ -115,7 +121,7 @@ fn first_line(bytes: &[u8]) -> Option<Message> {
 }
 
 fn source(application: &str, facility: &str) -> SourceId {
-    SourceId::new(format!("{application}|{facility}"))
+    SourceId::new([application, facility].join("|"))
 }
 
 /// The namespace id of an HD field or component, else its universal id.
@@ -127,7 +133,9 @@ pub(crate) fn designator(part: &FieldPart<'_>) -> String {
 
 /// A field as sent, without control characters: they could break the frame of the answer.
 fn printable(field: &FieldPart<'_>) -> String {
-    field.raw().chars().filter(|character| !character.is_control()).collect()
+    let mut text = field.raw().to_owned();
+    text.retain(|character| !character.is_control());
+    text
 }
 
 /// Bytes in an unknown character set are not repeated in the answer.

@@ -10,7 +10,6 @@ mod switch;
 
 use std::collections::BTreeMap;
 
-use part::piece;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
 
@@ -22,6 +21,9 @@ use crate::limits::{FIELDS_PER_SEGMENT_MAX, MESSAGE_BYTES_MAX, SEGMENTS_MAX};
 pub use escape::escape;
 pub use part::{FieldPart, Presence};
 
+/// Field separators that a short message has.
+const SEPARATORS_USUAL: usize = 64;
+
 /// A parsed message: at least an MSH segment with usable delimiters.
 #[derive(Clone)]
 pub struct Message {
@@ -30,6 +32,8 @@ pub struct Message {
     charset: Charset,
     is_marked: bool,
     segments: Vec<SegmentSpan>,
+    /// Where the field separators stand in the text, segment after segment.
+    separators: Vec<u32>,
     warnings: Vec<Hl7Error>,
 }
 
@@ -40,6 +44,8 @@ struct SegmentSpan {
     sequence: usize,
     start: usize,
     end: usize,
+    /// Which of the message's separators is its first, and how many it has.
+    separators: (usize, usize),
 }
 
 /// One segment of a message.
@@ -90,7 +96,7 @@ impl Message {
     fn of_text(text: String, charset: Charset) -> Result<Self, Hl7Error> {
         let begin = text.len() - text.trim_start_matches(['\u{FEFF}', '\r', '\n', ' ', '\t']).len();
         let body = &text.as_bytes()[begin..];
-        if SegmentName::at_start_of(body).is_none_or(|name| name.as_str() != "MSH") {
+        if SegmentName::at_start_of(body).is_none_or(|name| !name.is("MSH")) {
             let reason = "a message begins with MSH";
             return Err(Hl7Error::new(ErrorCode::Hl7NotAMessage, MessagePosition::line(1), reason));
         }
@@ -102,6 +108,7 @@ impl Message {
             charset,
             is_marked: false,
             segments: Vec::new(),
+            separators: Vec::with_capacity(SEPARATORS_USUAL),
             warnings: Vec::new(),
         };
         message.find_segments(begin)?;
@@ -144,23 +151,28 @@ impl Message {
         let Some(name) = upper.and_then(SegmentName::new) else {
             return malformed("a line does not begin with a segment name of three characters");
         };
-        if name.as_str() == "MSH" && !self.segments.is_empty() {
+        if name.is("MSH") && !self.segments.is_empty() {
             return malformed("a second MSH inside the message");
         }
         let sequence = counts.entry(name).and_modify(|count| *count += 1).or_insert(1);
         let sequence = *sequence;
         let position =
             MessagePosition { segment: Some(name), sequence, ..MessagePosition::default() };
-        if line.iter().filter(|byte| **byte == self.delimiters.field).count()
-            > FIELDS_PER_SEGMENT_MAX
-        {
+        let (first, separator) = (self.separators.len(), self.delimiters.field);
+        let places = (at..).zip(line).skip(3).filter(|(_, byte)| **byte == separator);
+        // Decoding makes a few bytes of each at most: places fit.
+        let places = places.map(|(place, _)| u32::try_from(place).unwrap_or(u32::MAX));
+        self.separators.extend(places.take(FIELDS_PER_SEGMENT_MAX + 1));
+        let separators = (first, self.separators.len() - first);
+        if separators.1 > FIELDS_PER_SEGMENT_MAX {
             return Err(Hl7Error { position, ..too_large("the segment has too many fields") });
         }
         if line[..3] != *name.as_str().as_bytes() {
             let reason = "the segment name is not in upper case";
             self.warnings.push(Hl7Error::new(ErrorCode::Hl7Segment, position, reason));
         }
-        self.segments.push(SegmentSpan { name, sequence, start: at + 3, end: at + line.len() });
+        let (start, end) = (at + 3, at + line.len());
+        self.segments.push(SegmentSpan { name, sequence, start, end, separators });
         Ok(())
     }
 
@@ -196,7 +208,7 @@ impl Message {
     /// The first segment of a name.
     #[must_use]
     pub fn segment(&self, name: &str) -> Option<Segment<'_>> {
-        self.segments().find(|segment| segment.span.name.as_str() == name)
+        self.segments().find(|segment| segment.is(name))
     }
 
     /// A field of the first segment of a name; empty when the segment is missing.
@@ -277,7 +289,7 @@ impl<'m> Segment<'m> {
     /// Whether the segment has this name.
     #[must_use]
     pub fn is(&self, name: &str) -> bool {
-        self.span.name.as_str() == name
+        self.span.name.is(name)
     }
 
     /// Which of the segments of its name this is, from 1.
@@ -296,20 +308,23 @@ impl<'m> Segment<'m> {
     /// Field `number`, counted as the standard does: MSH-1 is the field separator.
     #[must_use]
     pub fn field(&self, number: usize) -> FieldPart<'m> {
-        let body = self.body();
-        let separator = self.message.delimiters.field;
-        if !matches!(self.span.name.as_str(), "MSH" | "FHS" | "BHS") {
-            let raw = piece(body, separator, number).filter(|_| number > 0);
-            return self.message.part(raw.unwrap_or(""), false);
-        }
-        match number {
-            0 => self.message.part("", false),
-            1 => self.message.part(body.get(..1).unwrap_or(""), true),
-            _ => {
-                let raw = piece(body, separator, number - 1).unwrap_or("");
-                self.message.part(raw, number == 2)
-            }
-        }
+        let is_header = ["MSH", "FHS", "BHS"].iter().any(|name| self.is(name));
+        let raw = match (number, is_header) {
+            (0, _) => None,
+            (1, true) => self.body().get(..1),
+            (_, true) => self.behind_separator(number - 2),
+            (_, false) => self.behind_separator(number - 1),
+        };
+        self.message.part(raw.unwrap_or(""), is_header && matches!(number, 1 | 2))
+    }
+
+    /// What stands between a separator of the segment, counted from 0, and the next one.
+    fn behind_separator(&self, index: usize) -> Option<&'m str> {
+        let (first, count) = self.span.separators;
+        let separators = self.message.separators.get(first..first + count)?;
+        let place = |index: usize| usize::try_from(*separators.get(index)?).ok();
+        let begin = place(index)? + 1;
+        self.message.text.get(begin..place(index + 1).unwrap_or(self.span.end))
     }
 
     /// The fields as sent, from the first separator on.

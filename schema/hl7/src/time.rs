@@ -4,6 +4,9 @@
 mod lenient;
 mod zone;
 
+use std::sync::LazyLock;
+
+use chrono::format::{Item, StrftimeItems};
 use chrono::{Duration, NaiveDate, NaiveDateTime};
 use schema_types::time::{MICROS_PER_MINUTE, Precision, StatedTime, Timestamp};
 
@@ -67,7 +70,7 @@ fn parse_local(
     let naive = date
         .and_then(|date| date.and_hms_opt(part(8, 0), part(10, 0), second))
         .ok_or("the date or time of day does not exist")?;
-    let micros = format!("{:0<6.6}", fraction.unwrap_or_default()).parse().unwrap_or(0);
+    let micros = fraction.and_then(|digits| format!("{digits:0<6.6}").parse().ok()).unwrap_or(0);
     Ok((naive + Duration::seconds(leap) + Duration::microseconds(micros), precision))
 }
 
@@ -101,9 +104,13 @@ pub(crate) fn iso_date(digits: &str, precision: Precision) -> String {
 
 /// An instant as HL7 writes it, in UTC to the second.
 pub(crate) fn format_utc(at: Timestamp) -> String {
-    chrono::DateTime::from_timestamp_micros(at.unix_micros())
-        .map(|time| time.format("%Y%m%d%H%M%S+0000").to_string())
-        .unwrap_or_default()
+    static FORM: LazyLock<Vec<Item<'static>>> =
+        LazyLock::new(|| StrftimeItems::new("%Y%m%d%H%M%S+0000").collect());
+    let mut text = String::with_capacity(FORM.len() * 4);
+    let time = chrono::DateTime::from_timestamp_micros(at.unix_micros());
+    let written =
+        time.map(|time| time.naive_utc().format_with_items(FORM.iter()).write_to(&mut text));
+    written.and_then(Result::ok).map(|()| text).unwrap_or_default()
 }
 
 #[cfg(test)]

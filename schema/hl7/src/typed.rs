@@ -205,7 +205,19 @@ pub fn decode_where(
     context: &DecodeContext,
     is_result: &IsResult<'_>,
 ) -> Result<DecodedMessage, Hl7Error> {
-    let header = Header::of(message, &context.zone);
+    decode_under(Header::of(message, &context.zone), message, context, is_result)
+}
+
+/// [`decode_where`] of a message whose header was read already, in the zone of the context.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_under(
+    header: Header,
+    message: &Message,
+    context: &DecodeContext,
+    is_result: &IsResult<'_>,
+) -> Result<DecodedMessage, Hl7Error> {
     check_header(&header, &context.profile)?;
     let decoder = Decoder { is_result, ..Decoder::new(message, context, &header) };
     decoder.check_version();

@@ -117,6 +117,17 @@ pub(super) async fn add_resources(
     if !is_mapped && !says_more(plan, &people) {
         return Ok(());
     }
+    // Large, and a monitor's values need none of it.
+    Box::pin(make_resources(at_hand, plan, &people, is_mapped)).await
+}
+
+async fn make_resources(
+    at_hand: &MessageAtHand<'_>,
+    plan: &mut MessagePlan,
+    people: &[Vec<Segment<'_>>],
+    is_mapped: bool,
+) -> Result<(), SubmitError> {
+    let reading = at_hand.reading;
     let snapshot = at_hand.gateway.runtime.snapshot().await?;
     let resources = ResourceMaker::of(at_hand, &*snapshot);
     if plan.steps.is_empty() {
@@ -134,7 +145,7 @@ pub(super) async fn add_resources(
             let Some(segments) = people.get(index) else { continue };
             resources.of_adt(&step.patient, report, segments).await?
         } else if let Command::RecordObservations(report) = &step.command {
-            let segments = reported(&people, report, is_only);
+            let segments = reported(people, report, is_only);
             let found = resources.of_results(&step.patient, report, &segments).await?;
             match is_mapped {
                 true => resources.of_maps(step, reading, found).await?,

@@ -66,7 +66,8 @@ async fn receive_all(
             }
             BatchItem::Refused { error, bytes } => {
                 let raw = bytes.expose();
-                received.push(refuse(gateway, &caller_of(raw), raw, channel, error).await);
+                let caller = caller_of(raw);
+                received.push(Box::pin(refuse(gateway, &caller, raw, channel, error)).await);
             }
             BatchItem::Warning(error) => {
                 tracing::warn!(code = %error.code, at = %error.position, "odd batch");

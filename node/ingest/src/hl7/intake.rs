@@ -5,6 +5,8 @@
 //! The mark that a message was taken commits with its last command, and every command requires that
 //! the mark is absent, so that a message has one effect (ONCE-1) whatever came between. What is a
 //! repeat is judged by content and sender: senders count control ids from 1 again.
+//!
+//! What few messages need is awaited on the heap: a future has room for its largest branch.
 
 use actors_patient::Patient;
 use actors_patient::command::{Changes, Command, Reply};
@@ -147,7 +149,7 @@ impl Intake<'_> {
         let mut is_name_taken = false;
         for _ in 0..TWINS_MAX {
             let (mark, suffix) = match self.look(is_name_taken).await? {
-                EarlierMessage::Same(record) => return self.repeated(record).await,
+                EarlierMessage::Same(record) => return Box::pin(self.repeated(record)).await,
                 EarlierMessage::Never { mark, suffix } => (mark, suffix),
             };
             let incoming = self.reading.decode(self.gateway, self.sent.digest, received_at)?;
@@ -238,7 +240,7 @@ impl Intake<'_> {
             raw: Phi::new(self.sent.raw.to_vec()),
             content_type: CONTENT_TYPE.to_owned(),
         };
-        Ok(Some(quarantine::keep(self.gateway, self.caller, refused).await?))
+        Ok(Some(Box::pin(quarantine::keep(self.gateway, self.caller, refused)).await?))
     }
 
     /// The name of the message: its control id, or what it says when it has none.
@@ -299,7 +301,7 @@ impl Intake<'_> {
             self.gateway.registry.forget(&self.gateway.tenant);
         }
         if steps.is_empty() {
-            return self.note_only(named, mark, is_archived).await;
+            return Box::pin(self.note_only(named, mark, is_archived)).await;
         }
         let count = steps.len();
         let curves = device_feed::curves(steps.iter().flat_map(PlannedCommand::observations));

@@ -84,7 +84,7 @@ impl Planner<'_> {
             MessageContent::Adt(people) => {
                 self.plan.is_by_person = true;
                 for adt in people {
-                    self.adt(adt).await?;
+                    Box::pin(self.adt(adt)).await?;
                 }
             }
             MessageContent::Merge { event_at, merges } => {
@@ -94,7 +94,7 @@ impl Planner<'_> {
                         if many { format!("MRG-{}", index + 1) } else { "MRG".to_owned() };
                     let source = self.header.source.clone();
                     let provenance = Provenance { source, message: self.digest, position };
-                    self.merge(merge, (event_at, provenance)).await?;
+                    Box::pin(self.merge(merge, (event_at, provenance))).await?;
                 }
             }
             MessageContent::Unlink { event_at, first, second } => {
@@ -270,7 +270,7 @@ impl Planner<'_> {
             }
             let others = results.other_names.get(&observation.id).into_iter().flatten();
             for name in std::iter::once(&observation.id).chain(others) {
-                if let Some(known) = self.reported(name).await? {
+                if let Some(known) = Box::pin(self.reported(name)).await? {
                     let (status, provenance) = (ObservationStatus::Final, observation.provenance);
                     let mut details = known.details.clone();
                     details.stated_at = observation.details.stated_at;

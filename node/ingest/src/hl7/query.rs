@@ -32,16 +32,18 @@ use crate::gateway::{Caller, Gateway};
 /// Types of messages that ask.
 const QUERIES: [&str; 4] = ["QBP", "QCN", "QSB", "QVR"];
 
-/// Answers a query; `None` when the bytes are none. Nothing of it is kept.
+/// Whether the bytes are a query.
+pub(super) fn is_query(raw: &[u8]) -> bool {
+    Header::salvage_type(raw).is_some_and(|kind| QUERIES.contains(&kind.as_str()))
+}
+
+/// Answers a query; `None` when it has no header. Nothing of it is kept.
 pub(super) async fn answer(
     gateway: &Gateway,
     caller: &Caller,
     raw: &[u8],
 ) -> Option<ProcessedMessage> {
     let header = Header::salvage(raw)?;
-    if !QUERIES.contains(&header.message_type.as_str()) {
-        return None;
-    }
     let reading = match ReadableMessage::of(gateway, raw, None).await {
         Ok(reading) => reading,
         Err(unread) => return Some(refused(gateway, &header, unread.failure)),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use schema_hl7::charset::Charset;
 use schema_hl7::time::SourceZone;
-use schema_hl7::typed::decode_where;
+use schema_hl7::typed::decode_under;
 use schema_hl7::{DecodeContext, DecodedMessage, Header, Hl7Error, Message, MessagePosition};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
@@ -76,7 +76,9 @@ impl ReadableMessage {
             profile: Arc::clone(&self.profile),
         };
         let (maps, kind) = (&gateway.limits.hl7_maps, &self.header.message_type);
-        decode_where(&self.message, &context, &|obx| !maps.is_no_result(kind, obx))
+        decode_under(self.header.clone(), &self.message, &context, &|obx| {
+            !maps.is_no_result(kind, obx)
+        })
     }
 }
 

@@ -21,7 +21,10 @@ pub(crate) struct Authorities {
 
 /// A name without what differs between spellings of it.
 pub(crate) fn plain(name: &str) -> String {
-    let text = name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+    let text = match name.bytes().all(|byte| byte.is_ascii_graphic()) {
+        true => name.to_ascii_lowercase(),
+        false => name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase(),
+    };
     let bare = PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix));
     bare.unwrap_or(&text).trim_end_matches('/').to_owned()
 }

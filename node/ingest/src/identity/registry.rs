@@ -72,7 +72,7 @@ impl Registry {
             }
         }
         let snapshot = gateway.runtime.snapshot().await?;
-        let knowledge = Arc::new(read(&*snapshot, &gateway.tenant).await?);
+        let knowledge = Arc::new(Box::pin(read(&*snapshot, &gateway.tenant)).await?);
         let held = CachedKnowledge { at: now, knowledge: Arc::clone(&knowledge) };
         self.held().insert(gateway.tenant.clone(), held);
         Ok(knowledge)

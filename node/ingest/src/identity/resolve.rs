@@ -62,7 +62,7 @@ impl PatientResolver<'_> {
             found.push(only.clone());
         }
         if found.len() > 1 {
-            found = self.in_use(found).await?;
+            found = Box::pin(self.in_use(found)).await?;
         }
         let mut found = found.into_iter();
         let known = found.next();
@@ -92,7 +92,7 @@ impl PatientResolver<'_> {
         }
         certain.dedup();
         if certain.is_empty() && possible.is_empty() {
-            possible.extend(self.nameless(value).await?);
+            possible.extend(Box::pin(self.nameless(value)).await?);
         }
         Ok((certain, possible))
     }

@@ -15,7 +15,7 @@ pub(crate) fn unescape<'a>(
     charset: Charset,
 ) -> Cow<'a, str> {
     let escape = char::from(delimiters.escape);
-    if !raw.contains(escape) {
+    if !raw.as_bytes().contains(&delimiters.escape) {
         return Cow::Borrowed(raw);
     }
     let mut text = String::with_capacity(raw.len());

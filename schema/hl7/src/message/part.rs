@@ -54,7 +54,11 @@ impl<'m> FieldPart<'m> {
     /// The text without surrounding blanks; empty when it is `""`.
     #[must_use]
     pub fn value(&self) -> String {
-        if self.is_null() { String::new() } else { self.text().trim().to_owned() }
+        // Most of what is asked for is not there.
+        if self.raw.is_empty() || self.is_null() {
+            return String::new();
+        }
+        self.text().trim().to_owned()
     }
 
     /// Whether nothing is said.
@@ -66,7 +70,7 @@ impl<'m> FieldPart<'m> {
     /// Whether this is `""`, which deletes.
     #[must_use]
     pub fn is_null(&self) -> bool {
-        self.raw.trim() == "\"\""
+        self.raw.as_bytes().contains(&b'"') && self.raw.trim() == "\"\""
     }
 
     /// Empty, `""` or a value.
@@ -129,9 +133,8 @@ impl<'m> FieldPart<'m> {
     }
 }
 
-/// The piece of `text` after `index` delimiters. Delimiters are ASCII, so bytes can be counted:
-/// this is where decoding spends its time.
-pub(super) fn piece(text: &str, delimiter: u8, index: usize) -> Option<&str> {
+/// The piece of `text` after `index` delimiters. Delimiters are ASCII, so bytes can be counted.
+fn piece(text: &str, delimiter: u8, index: usize) -> Option<&str> {
     let mut rest = text.as_bytes();
     let mut start = 0;
     for _ in 0..index {

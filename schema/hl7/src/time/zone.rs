@@ -48,6 +48,13 @@ impl SourceZone {
             let offset = parse_offset(&name.replace(':', "")).ok()?;
             return Some(Self::fixed(offset));
         }
+        if name.is_empty() {
+            return None;
+        }
+        // As it is mostly written, without a walk through all names.
+        if let Ok(zone) = name.parse() {
+            return Some(Self(ZoneKind::Place(zone)));
+        }
         let known = |zone: &&Tz| zone.name().eq_ignore_ascii_case(name);
         chrono_tz::TZ_VARIANTS.iter().find(known).map(|zone| Self(ZoneKind::Place(*zone)))
     }
