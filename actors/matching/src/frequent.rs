@@ -2,6 +2,9 @@
 //! countries where the name is at home, and rather too high than too low; a name that is not here
 //! is taken as rare.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use crate::names::Name;
 
 /// Names by how surprising it is that a stranger has one, in hundredths of a bit.
@@ -70,11 +73,18 @@ pub(crate) struct Rarity {
 impl Rarity {
     /// Of the names of a person.
     pub(crate) fn of(family: &Name, given: &Name) -> Self {
-        Self { family: surprise(&FAMILY, &family.joined), given: surprise(&GIVEN, given.first()) }
+        static KNOWN: LazyLock<[BTreeMap<&str, i32>; 2]> =
+            LazyLock::new(|| [FAMILY, GIVEN].map(by_name));
+        let [families, givens] = &*KNOWN;
+        let (family, given) = (families.get(&*family.joined), givens.get(given.first()));
+        Self { family: family.copied(), given: given.copied() }
     }
 }
 
-fn surprise(tiers: &Tiers, name: &str) -> Option<i32> {
-    let is_in = |names: &str| names.split_whitespace().any(|one| one == name);
-    tiers.iter().find(|(_, names)| is_in(names)).map(|(surprise, _)| *surprise)
+/// A name in two tiers is of the first.
+fn by_name(tiers: Tiers) -> BTreeMap<&'static str, i32> {
+    let named = |(surprise, names): (i32, &'static str)| {
+        names.split_whitespace().map(move |name| (name, surprise))
+    };
+    tiers.into_iter().rev().flat_map(named).collect()
 }

@@ -1,11 +1,20 @@
 //! Given names that one person uses for the same name: short forms, and forms of other languages.
 //! Not all forms of a name: `Anna` and `Hannah` are two people as often as one.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 /// The groups that a folded name is in, one bit for each: two names are used for each other when
 /// they share one.
 pub(crate) fn forms_of(name: &str) -> u128 {
-    let has = |group: &str| group.split(' ').any(|one| one == name);
-    GROUPS.iter().enumerate().fold(0, |forms, (at, group)| forms | (u128::from(has(group)) << at))
+    static FORMS: LazyLock<BTreeMap<&str, u128>> = LazyLock::new(|| {
+        let mut forms = BTreeMap::new();
+        for (at, group) in GROUPS.iter().enumerate() {
+            group.split(' ').for_each(|name| *forms.entry(name).or_default() |= 1 << at);
+        }
+        forms
+    });
+    FORMS.get(name).copied().unwrap_or(0)
 }
 
 /// One bit for each.
