@@ -19,8 +19,8 @@ use schema_types::measure::Measure;
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
 use sim_checks::{
-    AuditEvidence, Bounds, ClientId, ClientReply, ClusterSample, CollectedText, Durable, Evidence,
-    Findings, NodeSample, Operation, OperationKind, Outcome, ReadState, check_all, read_durable,
+    AuditEvidence, Bounds, ClientId, ClientReply, CollectedText, Durable, Evidence, Findings,
+    Operation, OperationKind, Outcome, ReadState, check_all, read_durable,
 };
 use sim_world::World;
 use sim_world::fake::SeededRng;
@@ -32,8 +32,9 @@ use crate::hospital::{
 };
 use crate::plan::RunPlan;
 use crate::report::ReportedViolation;
+use crate::samples::merged;
 use crate::scenario::{self, FinishedRun};
-use crate::setup::{SAMPLE_MICROS, SharedSamples, Topology};
+use crate::setup::{SharedSamples, Topology};
 use crate::stores::{OWN_FOLDER, SERVED_FOLDER, STORE_HOST, Stores, decrypted};
 use crate::{journal, log};
 
@@ -341,34 +342,6 @@ fn bounds(topology: Topology) -> Bounds {
         },
         Topology::Alone | Topology::Served { .. } | Topology::Fdb { .. } => usual,
     }
-}
-
-/// Looks at single nodes, put together to looks at the cluster: one for each interval.
-fn merged(samples: &[ClusterSample]) -> Vec<ClusterSample> {
-    let mut merged: BTreeMap<u64, BTreeMap<NodeId, NodeSample>> = BTreeMap::new();
-    for sample in samples {
-        let end = (sample.at / SAMPLE_MICROS + 1) * SAMPLE_MICROS;
-        let nodes = merged.entry(end).or_default();
-        nodes.extend(sample.nodes.iter().map(|node| (node.node, node.clone())));
-    }
-    // A look takes a moment, so that one can fall into the interval behind its own: a node that is
-    // there before and after was there.
-    let ends: Vec<u64> = merged.keys().copied().collect();
-    for around in ends.windows(3) {
-        let (before, after) = (merged[&around[0]].clone(), merged[&around[2]].clone());
-        let was_there = |node: &NodeSample| {
-            after.get(&node.node).is_some_and(|later| later.incarnation == node.incarnation)
-        };
-        let nodes = merged.entry(around[1]).or_default();
-        for node in before.into_values().filter(was_there) {
-            nodes.entry(node.node).or_insert(node);
-        }
-    }
-    let whole = |(at, nodes): (u64, BTreeMap<NodeId, NodeSample>)| ClusterSample {
-        at,
-        nodes: nodes.into_values().collect(),
-    };
-    merged.into_iter().map(whole).collect()
 }
 
 fn fault(planned: &Planned, id: impl Fn(u8) -> NodeId) -> sim_checks::InjectedFault {

@@ -16,6 +16,7 @@ mod plan;
 mod planted;
 mod report;
 mod run;
+mod samples;
 mod scenario;
 mod setup;
 mod shrink;

@@ -1,0 +1,77 @@
+//! Samples of the cluster, made of those that each node takes at its own pace. Taking them is in
+//! `setup`, judging them in `sim/checks`.
+
+use std::collections::BTreeMap;
+
+use schema_types::cluster::NodeId;
+use sim_checks::{ClusterSample, NodeSample};
+
+use crate::setup::SAMPLE_MICROS;
+
+/// Looks at single nodes, put together to looks at the cluster: one for each interval.
+pub(crate) fn merged(samples: &[ClusterSample]) -> Vec<ClusterSample> {
+    let mut merged: BTreeMap<u64, BTreeMap<NodeId, NodeSample>> = BTreeMap::new();
+    for sample in samples {
+        let end = (sample.at / SAMPLE_MICROS + 1) * SAMPLE_MICROS;
+        let nodes = merged.entry(end).or_default();
+        nodes.extend(sample.nodes.iter().map(|node| (node.node, node.clone())));
+    }
+    // A look takes a moment, so that one can fall into the interval behind its own: a node that is
+    // there before and after was there.
+    let ends: Vec<u64> = merged.keys().copied().collect();
+    for around in ends.windows(3) {
+        let (before, after) = (merged[&around[0]].clone(), merged[&around[2]].clone());
+        let was_there = |node: &NodeSample| {
+            after.get(&node.node).is_some_and(|later| later.incarnation == node.incarnation)
+        };
+        let nodes = merged.entry(around[1]).or_default();
+        for node in before.into_values().filter(was_there) {
+            nodes.entry(node.node).or_insert(node);
+        }
+    }
+    // Behind the last interval there is none: a look that is under way at the end is never seen.
+    if let [.., before, last] = ends[..] {
+        let before = merged[&before].clone();
+        let nodes = merged.entry(last).or_default();
+        for node in before.into_values() {
+            nodes.entry(node.node).or_insert(node);
+        }
+    }
+    let whole = |(at, nodes): (u64, BTreeMap<NodeId, NodeSample>)| ClusterSample {
+        at,
+        nodes: nodes.into_values().collect(),
+    };
+    merged.into_iter().map(whole).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many nodes each of four intervals has, when the second node is seen in these.
+    fn counts(intervals: &[u64]) -> Vec<usize> {
+        let look = |node: u64, interval: u64| ClusterSample {
+            at: interval * SAMPLE_MICROS,
+            nodes: vec![NodeSample {
+                node: NodeId(node),
+                incarnation: 1,
+                owned: BTreeMap::new(),
+                view: BTreeMap::new(),
+                alive: BTreeMap::new(),
+                raft: None,
+                gauges: Vec::new(),
+            }],
+        };
+        let second = intervals.iter().map(|interval| look(2, *interval));
+        let looks: Vec<_> = (0..4).map(|interval| look(1, interval)).chain(second).collect();
+        merged(&looks).iter().map(|sample| sample.nodes.len()).collect()
+    }
+
+    #[test]
+    fn one_late_look_is_no_absence_and_two_are_live_1() {
+        assert_eq!(counts(&[0, 2, 3]), [2, 2, 2, 2]);
+        assert_eq!(counts(&[0, 1, 2]), [2, 2, 2, 2]);
+        assert_eq!(counts(&[0, 3]), [2, 1, 1, 2]);
+        assert_eq!(counts(&[0, 1]), [2, 2, 1, 1]);
+    }
+}
