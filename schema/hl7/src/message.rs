@@ -322,7 +322,7 @@ impl<'m> Segment<'m> {
     fn behind_separator(&self, index: usize) -> Option<&'m str> {
         let (first, count) = self.span.separators;
         let separators = self.message.separators.get(first..first + count)?;
-        let place = |index: usize| usize::try_from(*separators.get(index)?).ok();
+        let place = |index: usize| separators.get(index).map(|place| *place as usize);
         let begin = place(index)? + 1;
         self.message.text.get(begin..place(index + 1).unwrap_or(self.span.end))
     }

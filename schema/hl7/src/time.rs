@@ -4,9 +4,6 @@
 mod lenient;
 mod zone;
 
-use std::sync::LazyLock;
-
-use chrono::format::{Item, StrftimeItems};
 use chrono::{Duration, NaiveDate, NaiveDateTime};
 use schema_types::time::{MICROS_PER_MINUTE, Precision, StatedTime, Timestamp};
 
@@ -104,13 +101,9 @@ pub(crate) fn iso_date(digits: &str, precision: Precision) -> String {
 
 /// An instant as HL7 writes it, in UTC to the second.
 pub(crate) fn format_utc(at: Timestamp) -> String {
-    static FORM: LazyLock<Vec<Item<'static>>> =
-        LazyLock::new(|| StrftimeItems::new("%Y%m%d%H%M%S+0000").collect());
-    let mut text = String::with_capacity(FORM.len() * 4);
-    let time = chrono::DateTime::from_timestamp_micros(at.unix_micros());
-    let written =
-        time.map(|time| time.naive_utc().format_with_items(FORM.iter()).write_to(&mut text));
-    written.and_then(Result::ok).map(|()| text).unwrap_or_default()
+    chrono::DateTime::from_timestamp_micros(at.unix_micros())
+        .map(|time| time.format("%Y%m%d%H%M%S+0000").to_string())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -94,9 +94,7 @@ impl MessageDigest {
     /// Lower-case hexadecimal form, 64 characters.
     #[must_use]
     pub fn to_hex(self) -> String {
-        let mut digits = [0; 64];
-        let written = hex::encode_to_slice(self.0, &mut digits).ok();
-        written.and_then(|()| str::from_utf8(&digits).ok()).unwrap_or_default().to_owned()
+        hex::encode(self.0)
     }
 }
 

@@ -26,6 +26,7 @@ fn check_counts(report: &Report, least_fsyncs: f64) {
     assert!(number("operations") > 0.0, "{report:?}");
     assert!(number("errors") == 0.0, "{report:?}");
     assert!(number("fsyncs") >= least_fsyncs, "{report:?}");
+    assert!(number("rows_per_op") >= 1.0, "{report:?}");
     assert!(number("audit_records") >= number("operations") * 0.5, "AUD-1: {report:?}");
     assert!(number("p50_us") <= number("p99_us") && number("p99_us") <= number("max_us"));
 }
