@@ -11,6 +11,7 @@ use crate::fhir::client::FhirClient;
 use crate::histogram::Observed;
 use crate::load::{self, Caller, Pace, Span};
 use crate::local::{Observer, Reader};
+use crate::reference::foundationdb::FdbCaller;
 use crate::reference::postgres::resources::PostgresClient;
 use crate::reference::{Work, run_blocking};
 use crate::rpc::{RpcObserver, RpcReader};
@@ -38,6 +39,8 @@ pub enum AnyCaller {
     FhirClient(Box<FhirClient>),
     /// The same resources in PostgreSQL.
     PostgresClient(Box<PostgresClient>),
+    /// Transactions of FoundationDB.
+    Fdb(Box<FdbCaller>),
 }
 
 impl Caller for AnyCaller {
@@ -53,6 +56,7 @@ impl Caller for AnyCaller {
             Self::Postgres(caller) => caller.call().await,
             Self::FhirClient(caller) => caller.call().await,
             Self::PostgresClient(caller) => caller.call().await,
+            Self::Fdb(caller) => caller.call().await,
         }
     }
 }

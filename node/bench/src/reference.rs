@@ -2,6 +2,7 @@
 //! its neighbour says more about the machine than about the node.
 
 pub mod floor;
+pub mod foundationdb;
 pub mod postgres;
 pub mod sqlite;
 

@@ -1,6 +1,7 @@
 //! Workloads that do one thing again and again: observe, read, mllp, fhir-post; alone, or in turns
 //! with the reference implementations.
 
+use node_app::StoreConfig;
 use serde_json::{Map, Value, json};
 
 use crate::contest::{self, AnyCaller, Contestant, Worker};
@@ -16,7 +17,7 @@ use crate::process::Process;
 use crate::reference::floor::Floor;
 use crate::reference::postgres::{self, Server};
 use crate::reference::sqlite::Sqlite;
-use crate::reference::{RowBytes, row_bytes};
+use crate::reference::{RowBytes, foundationdb, row_bytes};
 use crate::report::Report;
 use crate::rpc::{self, RpcObserver, RpcReader};
 use crate::wire::{FhirCaller, MllpCaller};
@@ -68,6 +69,7 @@ pub async fn run(world: &World, plan: &Plan, what: Steady) -> Result<Report, Ben
     if plan.in_process && matches!(what, Steady::Mllp | Steady::Fhir) {
         return Err(BenchError::Usage(format!("{}: needs sockets", what.name())));
     }
+    let foundationdb = if plan.compare { foundationdb::measure(world, plan).await? } else { None };
     let own = match plan.to {
         Some(_) => None,
         None => Some(OwnNode::start(world, plan).await?),
@@ -75,14 +77,18 @@ pub async fn run(world: &World, plan: &Plan, what: Steady) -> Result<Report, Ben
     if let Some(own) = &own {
         prepare::patients(own.gateway(), plan.patients).await?;
     }
-    let slow = match plan.compare && plan.in_process && what == Steady::Observe {
+    // A second node over a store that is shared would take the first one's shards.
+    let is_alone = plan.in_process && matches!(plan.store, StoreConfig::Embedded);
+    let slow = match plan.compare && is_alone && what == Steady::Observe {
         true => Some(slow_node(world, plan).await?),
         false => None,
     };
-    let outside = References::start(plan).await?;
+    // Nothing else runs while FoundationDB still writes what the node gave it.
+    let in_turns = plan.compare && foundationdb.is_none();
+    let outside = if in_turns { Some(References::start(plan).await?) } else { None };
     let report = {
         let mut contestants = vec![main_contestant(world, plan, what, own.as_ref()).await?];
-        if plan.compare {
+        if let Some(outside) = &outside {
             contestants.extend(one_caller(world, plan, own.as_ref(), what));
             contestants.extend(slow.as_ref().map(|slow| per_event(world, plan, slow)));
             let rows = match &own {
@@ -92,6 +98,7 @@ pub async fn run(world: &World, plan: &Plan, what: Steady) -> Result<Report, Ben
             contestants.extend(outside.contestants(world, plan, rows).await?);
         }
         contest::run(&mut contestants, &world.environment.clock, plan.span(), TURN_MICROS).await?;
+        contestants.extend(foundationdb);
         report(plan, what, &contestants)
     };
     for node in own.into_iter().chain(slow) {
@@ -220,7 +227,7 @@ struct References {
 impl References {
     async fn start(plan: &Plan) -> Result<Self, BenchError> {
         let connections = plan.concurrency.min(postgres::CONNECTIONS_MAX);
-        let postgres = if plan.compare { Server::start(connections).await? } else { None };
+        let postgres = Server::start(connections).await?;
         Ok(Self { folder: Folder::temporary()?, postgres })
     }
 
@@ -333,6 +340,7 @@ fn ratios(main: &Contestant<'_>, others: &[Contestant<'_>]) -> Value {
     json!({
         "rate_over_sqlite": rate_over(find("sqlite").map(Contestant::rate)),
         "rate_over_postgresql": rate_over(find("postgresql").map(Contestant::rate)),
+        "rate_over_foundationdb": rate_over(find("foundationdb").map(Contestant::rate)),
         "rate_over_fsync_per_event": rate_over(per_event),
         "p50_at_1_over_fsync_floor": p50_over_floor,
     })

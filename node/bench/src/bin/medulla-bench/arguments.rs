@@ -94,7 +94,7 @@ pub(crate) struct Arguments {
     /// A commit for every command instead of one for all that wait
     #[arg(long)]
     fsync_per_event: bool,
-    /// Run the reference implementations too, in turns with the node
+    /// Run the reference implementations too; with FoundationDB as the store, that alone
     #[arg(long)]
     compare: bool,
     /// Fail when `instructions` counts more than 3 % above or below this

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 use arguments::{Arguments, Workload};
 use clap::Parser;
 use node_bench::goals::{self, Sizes};
+use node_bench::reference::foundationdb;
 use node_bench::steady::{self, Steady};
 use node_bench::{
     BenchError, Durability, Plan, World, cluster, cold, console, failover, fhir, instructions,
@@ -54,8 +55,12 @@ fn start(arguments: &Arguments, screen: Screen) -> Result<(), BenchError> {
     runtime.enable_all().build().map_err(failed)?.block_on(async {
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
+        let measured = async {
+            measure(arguments, &world, &plan, screen).await?;
+            foundationdb::remove_rows(&world, &plan.store).await
+        };
         tokio::select! {
-            result = Box::pin(measure(arguments, &world, &plan, screen)) => result,
+            result = Box::pin(measured) => result,
             _ = terminate.recv() => Err(BenchError::Unfinished("interrupted".to_owned())),
             _ = interrupt.recv() => Err(BenchError::Unfinished("interrupted".to_owned())),
         }
