@@ -124,10 +124,31 @@ fn fill(
         let range = layout.range(range);
         transaction.add_conflict(side, &range.begin, &range.end)?;
     }
-    for mutation in &request.mutations {
+    for mutation in by_key(&request.mutations) {
         apply(transaction, layout, mutation);
     }
     Ok(())
+}
+
+/// The same changes, as far as possible in the order of their keys: a storage server then finds the
+/// way to a row in its caches. Changes of one key keep their order, and none passes a change that
+/// may concern other keys.
+fn by_key(mutations: &[Mutation]) -> Vec<&Mutation> {
+    let mut sorted: Vec<&Mutation> = mutations.iter().collect();
+    for run in sorted.split_mut(|mutation| only_key(mutation).is_none()) {
+        run.sort_by_key(|mutation| only_key(mutation));
+    }
+    sorted
+}
+
+const fn only_key(mutation: &Mutation) -> Option<&Bytes> {
+    match mutation {
+        Mutation::Set { key, .. }
+        | Mutation::Clear { key }
+        | Mutation::Add { key, .. }
+        | Mutation::SetVersionstampedValue { key, .. } => Some(key),
+        Mutation::ClearRange { .. } | Mutation::SetVersionstampedKey { .. } => None,
+    }
 }
 
 fn apply(transaction: &dyn ClientTransaction, layout: &Layout, mutation: &Mutation) {
@@ -153,5 +174,18 @@ fn apply(transaction: &dyn ClientTransaction, layout: &Layout, mutation: &Mutati
             let operand = [value, &offset_bytes(*offset)[..]].concat();
             transaction.atomic(Atomic::VersionstampedValue, &layout.data(key), &operand);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_sorted_where_that_changes_nothing() {
+        let all = Mutation::ClearRange { range: KeyRange::prefix(b"") };
+        let (set, clear) = (Mutation::set, Mutation::clear);
+        let given = [set("c", "1"), set("b", "2"), clear("b"), all, set("d", "3"), set("a", "4")];
+        assert_eq!(by_key(&given), [1, 2, 0, 3, 5, 4].map(|place| &given[place]));
     }
 }

@@ -18,7 +18,6 @@ use crate::core::{Core, RetryTimer, within};
 use crate::error::FdbError;
 use crate::limits::{MARKER_VERSIONS_MAX, PAGE_PART_BYTES, SWEEP_KEYS_MAX};
 use crate::queues::Queues;
-use crate::snapshot::FdbSnapshot;
 use crate::stats::FdbStats;
 use crate::versions::Versions;
 
@@ -118,11 +117,7 @@ impl Store for FdbStore {
             if core.is_closed() {
                 return Err(ReadError::Stopped { reason: "the store was closed".to_owned() });
             }
-            // Before the answer: the version is not younger than this.
-            let begun_at_micros = core.environment.clock.monotonic_micros();
-            let version = self.versions.take().await?;
-            let snapshot = FdbSnapshot::new(Arc::clone(core), version, begun_at_micros);
-            Ok::<Arc<dyn Snapshot>, ReadError>(Arc::new(snapshot))
+            Ok::<Arc<dyn Snapshot>, ReadError>(self.versions.take().await?)
         };
         let limit_ms = core.config.read_ms_max;
         let limited = tokio::time::timeout(Duration::from_millis(limit_ms), beginning);

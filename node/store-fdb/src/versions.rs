@@ -1,5 +1,6 @@
 //! Read versions, shared: who opens a snapshot while a few read versions are on their way joins the
-//! next one. Never one that has left, which could show too little.
+//! next one. Never one that has left, which could show too little. All who joined get the same
+//! snapshot, and so one transaction of the client.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -10,8 +11,9 @@ use crate::client::TransactionPurpose;
 use crate::code::Code;
 use crate::core::{Core, RetryTimer, within};
 use crate::limits::{BEGINS_WAITING_MAX, READ_VERSIONS_IN_FLIGHT_MAX};
+use crate::snapshot::FdbSnapshot;
 
-type VersionResult = Result<i64, ReadError>;
+type Opened = Result<Arc<FdbSnapshot>, ReadError>;
 
 /// See the module.
 pub(crate) struct Versions {
@@ -22,7 +24,7 @@ pub(crate) struct Versions {
 #[derive(Default)]
 struct VersionsState {
     in_flight: usize,
-    waiting: Vec<oneshot::Sender<VersionResult>>,
+    waiting: Vec<oneshot::Sender<Opened>>,
 }
 
 impl Versions {
@@ -34,8 +36,8 @@ impl Versions {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A version that shows every commit acknowledged before this call.
-    pub(crate) async fn take(self: &Arc<Self>) -> VersionResult {
+    /// A snapshot that shows every commit acknowledged before this call.
+    pub(crate) async fn take(self: &Arc<Self>) -> Opened {
         let (reply, answer) = oneshot::channel();
         {
             let mut state = self.state();
@@ -70,11 +72,15 @@ impl Versions {
     }
 }
 
-async fn ask(core: &Core) -> VersionResult {
+async fn ask(core: &Arc<Core>) -> Opened {
     let mut tries = RetryTimer::within_ms(core.config.read_ms_max);
     loop {
+        // Before the answer: the version is not older than this.
+        let asked_at_micros = core.environment.clock.monotonic_micros();
         match ask_once(core).await {
-            Ok(version) => return Ok(version),
+            Ok(version) => {
+                return Ok(Arc::new(FdbSnapshot::new(Arc::clone(core), version, asked_at_micros)));
+            }
             Err(code) if code.is_read_retryable() && tries.again(core).await => {}
             Err(code) => return Err(ReadError::Failed { reason: code.to_string() }),
         }

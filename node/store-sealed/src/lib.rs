@@ -24,6 +24,7 @@ mod keys;
 pub mod limits;
 mod nonces;
 mod place;
+mod recent_news;
 mod root;
 mod rotation;
 mod sealer;

@@ -19,3 +19,5 @@ pub const RESEAL_ROWS: usize = 256;
 pub const STARTS_MAX: usize = 65_536;
 /// Times that a change of a shared keyring is tried again because other nodes were faster.
 pub const TRIES_MAX: usize = 64;
+/// Versions of a shared store of which it is remembered when keys had changed last.
+pub const NEWS_VERSIONS_MAX: usize = 16;

@@ -22,11 +22,12 @@ use crate::draft::SealedCommit;
 use crate::error::{RootError, SealError};
 use crate::keyring::{Keyring, Wrapping};
 use crate::keyring_storage::{
-    KeyringChange, KeyringEdition, KeyringStorage, StoredKeyring, last_news, news, news_key,
+    KeyringChange, KeyringEdition, KeyringStorage, StoredKeyring, news, news_key,
 };
 use crate::keys::{Keys, KeysToDestroy, LastKeyChange};
 use crate::limits::TRIES_MAX;
 use crate::nonces::Nonces;
+use crate::recent_news::RecentNews;
 use crate::root::RootKey;
 use crate::sealer::Sealer;
 use crate::store::{StoreCondition, condition_at};
@@ -63,6 +64,7 @@ pub(crate) struct SealedShared {
     root: Arc<dyn RootKey>,
     /// The newest version of a shared store at which keys were known to be the right ones.
     seen_at: AtomicU64,
+    news: RecentNews,
 }
 
 /// Opens a keyring. `None` when another node has wrapped it again since, and the root key does not
@@ -131,7 +133,8 @@ impl SealedShared {
         let keys = held.keyring.keys.clone();
         let sealer = Arc::new(Sealer::new(keys, &held.keyring.blinding, nonces));
         let (keyring, seen_at) = (Mutex::new(held), AtomicU64::new(0));
-        let shared = Self { inner, sealer, keeper, keyring, rng, root, seen_at };
+        let news = RecentNews::default();
+        let shared = Self { inner, sealer, keeper, keyring, rng, root, seen_at, news };
         // What other nodes have done, and what a crash left half done.
         shared.begin().await?;
         let doomed = shared.doomed().await?;
@@ -168,7 +171,7 @@ impl SealedShared {
 
     /// The keys as of a snapshot of a shared store.
     async fn keys_at(&self, snapshot: &dyn Snapshot) -> Result<Arc<Keys>, ReadError> {
-        let news = last_news(snapshot).await?;
+        let news = self.news.at(snapshot).await?;
         let known = self.sealer.keys();
         let keys = match known.are_as_of(news) {
             true => known,

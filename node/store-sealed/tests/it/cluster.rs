@@ -71,7 +71,7 @@ impl Nodes {
         usize::try_from(self.rng.next_u64() % count as u64).unwrap()
     }
 
-    async fn fdb(&self, seed: u64) -> Arc<FdbStore> {
+    pub(crate) async fn fdb(&self, seed: u64) -> Arc<FdbStore> {
         let rng = Arc::new(SeededRng::new(seed));
         let environment = Environment { clock: self.clock.clone(), rng };
         let opened = FdbStore::open_over(self.cluster.clients(), FdbConfig::default(), environment);
@@ -79,11 +79,19 @@ impl Nodes {
     }
 
     pub(crate) async fn try_open(&self, seed: u64) -> Result<SealedStore, SealError> {
+        self.open_over(self.fdb(seed).await, seed).await
+    }
+
+    pub(crate) async fn open_over(
+        &self,
+        below: Arc<FdbStore>,
+        seed: u64,
+    ) -> Result<SealedStore, SealError> {
         let rng: Arc<dyn Rng> = Arc::new(SeededRng::new(1_000_000 + seed));
         let key = FileRoot::new(self.disk.clone(), Arc::clone(&rng), "/root.key");
         let root = Arc::new(Service { key, is_common: self.is_common });
         let outside = SealingEnvironment { rng, root, keyring: KeyringIn::Store };
-        SealedStore::open(self.fdb(seed).await, outside).await
+        SealedStore::open(below, outside).await
     }
 
     /// A further node; a seed makes one node.

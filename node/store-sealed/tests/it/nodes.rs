@@ -2,6 +2,7 @@
 //! does to the keys is so for all.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use actors_store::keys::{self, EntityRef, Family};
 use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, Store};
@@ -232,4 +233,18 @@ async fn a_keyring_may_be_large() {
         assert_eq!(journal(store, entity("0")).await, 1);
         assert_eq!(journal(store, entity("399")).await, 0);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn snapshots_that_are_opened_together_ask_once_for_news_of_keys() {
+    let nodes = Nodes::new(1);
+    let below = nodes.fdb(1).await;
+    let store = nodes.open_over(Arc::clone(&below), 1).await.unwrap();
+    commit(&store, first(one())).await;
+    let before = below.stats();
+    let snapshots = join_all((0..500).map(|_| store.begin())).await;
+    assert!(snapshots.iter().all(Result::is_ok));
+    let after = below.stats();
+    let versions = after.read_versions - before.read_versions;
+    assert!((1..=versions).contains(&(after.reads - before.reads)) && versions < 10, "{after:?}");
 }
