@@ -12,6 +12,8 @@ pub const BATCH_UNITS_MAX: usize = 4_096;
 pub const BATCH_BYTES_WANTED_MAX: usize = 1_000_000;
 /// Reads of one kind that a batch has under way at once, before it is sent.
 pub const BATCH_READS_AT_ONCE_MAX: usize = 256;
+/// Owner rows that a batch may read for each that it needs, to get them all with one read.
+pub const OWNERS_READ_ALONG_MAX: usize = 16;
 /// Time that the store should take for one batch, where smaller ones end sooner, microseconds.
 pub const BATCH_MICROS_WANTED_MAX: u64 = 25_000;
 /// How long it is believed what batches of a size took, microseconds.
@@ -26,6 +28,11 @@ pub const VALUE_INLINE_BYTES_MAX: usize = 90_000;
 pub const STAGE_BYTES_MAX: usize = 900_000;
 /// Room that an idle actor keeps for the names of commands whose marks are not durable yet.
 pub const RECENT_COMMANDS_KEPT: usize = 1;
+/// Commands of one entity of which its actor knows that they have a mark, in two bytes each. An
+/// entity with more has a mark looked up for every command.
+pub const MARKS_KNOWN_MAX: usize = 4_096;
+/// Marks that are listed for each that was looked up; so many rows of a range cost about one read.
+pub const MARKS_LISTED_PER_READ: usize = 32;
 /// Messages that one decision may send.
 pub const SENDS_PER_COMMAND_MAX: usize = 1_023;
 /// Outbox messages that may wait in one lane in memory; more wait in the store.

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors_store::{CommitError, KeyRange, ReadError, Snapshot, Store, Transaction, keys};
+use actors_store::{
+    CommitError, KeyRange, KeyValue, ReadError, Snapshot, Store, Transaction, keys,
+};
 use bytes::Bytes;
 use schema_types::cluster::{Epoch, HashRange};
 use schema_types::ids::ShardId;
@@ -43,9 +45,12 @@ impl HeldShard {
     /// commit that relies on it: a read-conflict range alone does not fence, because a stale owner
     /// with a fresh read version would pass (OWN-1).
     pub(crate) async fn fence(&self, snapshot: &dyn Snapshot) -> Result<Fence, ReadError> {
-        let value = snapshot.get(&self.key).await?;
-        let is_ours = self.is_row(value.as_ref());
-        Ok(if is_ours { Fence::Ours(KeyRange::single(&self.key)) } else { Fence::Lost })
+        Ok(self.fence_of(snapshot.get(&self.key).await?.as_ref()))
+    }
+
+    fn fence_of(&self, stored: Option<&Bytes>) -> Fence {
+        let is_ours = self.is_row(stored);
+        if is_ours { Fence::Ours(KeyRange::single(&self.key)) } else { Fence::Lost }
     }
 
     /// The owner row as it must be.
@@ -197,6 +202,13 @@ impl Ownership {
             Some(held) => held.fence(snapshot).await,
             None => Ok(Fence::Lost),
         }
+    }
+
+    /// The same among owner rows that were read, in the order of their keys.
+    pub(crate) fn check_among(&self, rows: &[KeyValue], shard: ShardId) -> Fence {
+        let Some(held) = self.held.get(&shard) else { return Fence::Lost };
+        let place = rows.binary_search_by(|(key, _)| key.cmp(&held.key));
+        held.fence_of(place.ok().and_then(|place| rows.get(place)).map(|(_, row)| row))
     }
 }
 

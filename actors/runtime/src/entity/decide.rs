@@ -3,6 +3,7 @@
 
 mod access;
 mod erase;
+mod marked;
 mod repeats;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use actors_core::{AuditNote, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header};
 use actors_store::{Mutation, keys};
 use bytes::Bytes;
+use marked::Marked;
 use node_env::always;
 use schema_types::audit::{AuditDraft, AuditOutcome};
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
@@ -44,6 +46,8 @@ pub(crate) struct Decider<E: Entity> {
     pub(crate) generation: u64,
     /// Commands decided here whose marks may not be durable yet.
     recent: VecDeque<Remembered>,
+    /// Which commands may have a mark.
+    marked: Marked,
     /// Bytes of journal rows behind the snapshot, and those of the snapshot.
     journal_bytes: usize,
     snapshot_bytes: usize,
@@ -153,6 +157,7 @@ impl<E: Entity> Decider<E> {
             snapshot_interval_events: node.core.config.snapshot_interval_events,
             generation: 1,
             recent: VecDeque::new(),
+            marked: Marked::default(),
             journal_bytes: 0,
             snapshot_bytes: 0,
             live_row: LastRow::Unknown,
@@ -171,6 +176,7 @@ impl<E: Entity> Decider<E> {
         self.recent.clear();
         self.line = Line::default();
         self.timers = None;
+        self.marked = Marked::default();
     }
 
     fn entity(&self) -> &EntityId {

@@ -1,4 +1,4 @@
-//! What a batch costs over a network: its reads wait for the store, not for each other.
+//! What a command costs over a network: few reads, which wait for the store and not for each other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use actors_store::{
 };
 use bytes::Bytes;
 use futures::FutureExt;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use tokio::time::{Instant, sleep};
 
 use super::world::{World, envelope, patient, potassium};
-use crate::{Attachments, Precondition, Runtime, RuntimeConfig, SubmitError};
+use crate::{Attachments, Outcome, Precondition, Runtime, RuntimeConfig, SubmitError};
 
 const ROUND_TRIP: Duration = Duration::from_millis(10);
 
@@ -68,12 +68,46 @@ async fn round_trips_of_a_batch_do_not_grow_with_its_messages_and_shards() {
         try_join_all((0..200).map(|number| send(&runtime, (number, round))).collect::<Vec<_>>())
     };
     all(0).await.unwrap();
+    all(1).await.unwrap();
     let began = Instant::now();
-    send(&runtime, (0, 1)).await.unwrap();
+    send(&runtime, (0, 2)).await.unwrap();
     let alone = began.elapsed();
-    // A version and the mark of the command; a version and the reads of the batch; the commit.
-    assert_eq!(alone, ROUND_TRIP * 5);
+    // A version, the reads of the batch, the commit; the actor knows that the command is new.
+    assert_eq!(alone, ROUND_TRIP * 3);
     let began = Instant::now();
-    all(2).await.unwrap();
+    all(3).await.unwrap();
     assert!(began.elapsed() <= alone * 2, "{:?}", began.elapsed());
+}
+
+async fn is_repeat(runtime: &Runtime, number: u32) -> bool {
+    let envelope = envelope(patient("p"), &format!("c{number}"), runtime.now(), potassium(40, 0));
+    let attachments = Attachments { once: true, ..Attachments::default() };
+    let outcome = runtime.submit::<Patient>(envelope, attachments).await.unwrap();
+    matches!(outcome, Outcome::Repeated { .. })
+}
+
+/// Each history is listed at another read; the longest only after two lists that were too short.
+#[tokio::test(start_paused = true)]
+async fn repeats_are_found_before_and_after_the_marks_are_listed_once_1() {
+    for history in [1, 62, 63, 64, 300] {
+        let world = World::new();
+        let start = || {
+            let store = Arc::new(Far(Arc::clone(&world.store)));
+            world.start_over(store, RuntimeConfig::default())
+        };
+        let before = start().await;
+        for number in 0..history {
+            assert!(!is_repeat(&before, number).await);
+        }
+        let runtime = start().await;
+        // These are on their way while the marks are listed.
+        let new = join_all((1_000..1_040).map(|number| is_repeat(&runtime, number))).await;
+        assert_eq!(new, [false; 40]);
+        let began = Instant::now();
+        assert!(!is_repeat(&runtime, 2_000).await);
+        assert_eq!(began.elapsed(), ROUND_TRIP * 3, "{history} are listed");
+        for number in (0..history).step_by(7).chain(1_000..1_040).chain([history - 1, 2_000]) {
+            assert!(is_repeat(&runtime, number).await, "{number} of {history}");
+        }
+    }
 }

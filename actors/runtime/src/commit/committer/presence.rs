@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use actors_store::{KeyRange, Mutation, ReadError, Snapshot};
+use actors_store::{KeyRange, Mutation, RangeQuery, ReadError, Snapshot, keys};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use schema_types::ids::ShardId;
@@ -13,7 +13,7 @@ use schema_types::ids::ShardId;
 use crate::commit::marks::Guard;
 use crate::commit::ownership::{Fence, Ownership};
 use crate::commit::unit::{CommitFailure, Precondition, Work};
-use crate::limits::BATCH_READS_AT_ONCE_MAX;
+use crate::limits::{BATCH_READS_AT_ONCE_MAX, OWNERS_READ_ALONG_MAX};
 
 /// Whether keys hold a value, by key.
 pub(super) type Presence = BTreeMap<Bytes, bool>;
@@ -25,12 +25,20 @@ async fn together<T>(
     stream::iter(reads).buffered(BATCH_READS_AT_ONCE_MAX).try_collect().await
 }
 
-/// What the store says of the owner of each shard (OWN-1).
+/// What the store says of the owner of each shard, given in order (OWN-1). Neighbours are one read.
 pub(super) async fn fences(
     snapshot: &dyn Snapshot,
     ownership: &Ownership,
     shards: &[ShardId],
 ) -> Result<Vec<Fence>, ReadError> {
+    if let [first, _, .., last] = shards
+        && let span = usize::from(last.0.abs_diff(first.0)) + 1
+        && span <= shards.len() * OWNERS_READ_ALONG_MAX
+    {
+        let range = KeyRange::new(keys::owner(first.0), KeyRange::single(&keys::owner(last.0)).end);
+        let rows = RangeQuery::forward(range, span).read(snapshot).await?;
+        return Ok(shards.iter().map(|shard| ownership.check_among(&rows, *shard)).collect());
+    }
     together(shards.iter().map(|shard| ownership.check(snapshot, *shard)).collect()).await
 }
 

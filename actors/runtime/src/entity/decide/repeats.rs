@@ -23,11 +23,14 @@ pub(super) struct Known {
 impl<E: Entity> Decider<E> {
     /// Whether a command of this name was decided before, and with which content (ONCE-1).
     pub(super) async fn done_before(
-        &self,
+        &mut self,
         node: &NodeContext,
         header: &Header,
         key: &[u8],
     ) -> Result<Option<Known>, SubmitError> {
+        if self.marked.takes_as_new(key) {
+            return Ok(None);
+        }
         let same = |known: &&Remembered| {
             known.command_id == header.command_id && known.source == header.source
         };
@@ -36,6 +39,9 @@ impl<E: Entity> Decider<E> {
             return Ok(Some(Known { content, at, sequence }));
         }
         let snapshot = node.core.store.begin().await?;
+        if let Some(limit) = self.marked.count_read() {
+            Box::pin(self.marked.list(&*snapshot, &self.residency.entity, limit)).await?;
+        }
         let Some(value) = snapshot.get(key).await? else { return Ok(None) };
         let record = schema_wire::journal::decode_dedupe(&value)
             .map_err(|error| SubmitError::Damaged { place: error.to_string() })?;
