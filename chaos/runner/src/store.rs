@@ -8,6 +8,8 @@ use anyhow::{Context, Result, ensure};
 
 use crate::process::{free_address, log_to, tool};
 
+const FDBSERVER: &str = "fdbserver";
+
 /// A store that can be killed and started again.
 pub(crate) struct StoreProcess {
     /// What its next start runs.
@@ -50,7 +52,7 @@ impl StoreProcess {
         let arguments = ["-C", &file, "-p", &address.to_string(), "-d", &data, "-L", &logs];
         let arguments = arguments.map(str::to_owned).to_vec();
         let options = vec![format!("--store=fdb:{file}"), format!("--root-key={logs}/root.key")];
-        let (binary, log) = ("fdbserver".into(), folder.join("store.log"));
+        let (binary, log) = (FDBSERVER.into(), folder.join("store.log"));
         let mut store = Self { binary, arguments, log, address, options, child: None };
         store.start()?;
         tool("fdbcli", &["-C", &file, "--timeout", "60", "--exec", "configure new single ssd"])?;
@@ -63,6 +65,16 @@ impl StoreProcess {
         log_to(command.args(&self.arguments), &self.log)?;
         self.child = Some(command.spawn().context("the store could not be started")?);
         Ok(())
+    }
+
+    /// `medulla store` goes on by itself. `fdbserver` gives up its roles or ends at the first write
+    /// that fails, and is started again.
+    pub(crate) fn recover_from_full_disk(&mut self) -> Result<()> {
+        if self.binary != Path::new(FDBSERVER) {
+            return Ok(());
+        }
+        self.kill()?;
+        self.start()
     }
 
     /// kill -9.

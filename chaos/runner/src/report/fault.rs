@@ -1,7 +1,6 @@
 //! The classes of fault: how each is done to a site, and repaired.
 
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -11,6 +10,7 @@ use super::site::{Processes, Setup, Site};
 use crate::mllp::MllpClient;
 use crate::process::{NodeProcess, now, pause, tool, wall_time};
 use crate::scenario::disk_full::fill;
+use crate::store::StoreProcess;
 use crate::workload::Progress;
 
 /// How long a slow disk stands still at a time.
@@ -58,7 +58,8 @@ impl Fault {
             }
             Self::FullDisk => (
                 "full disk",
-                "the store's file system has no byte left; the fault counts from the first refusal",
+                "the store's file system has no byte left; the fault counts from the first failed \
+                 call. `fdbserver` is started again afterwards",
             ),
             Self::PowerCut => (
                 "power cut",
@@ -166,17 +167,18 @@ fn partition(site: &mut Site, time: Duration) -> Result<()> {
     tool("nft", &["delete table inet chaos"])
 }
 
-fn full_disk(site: &Site, time: Duration, progress: &Progress) -> Result<()> {
+fn full_disk(site: &mut Site, time: Duration, progress: &Progress) -> Result<()> {
     let (ballast, begin) = (site.store_disk.ballast(), now());
-    let refused = || progress.refused.load(Ordering::Relaxed);
-    let before = refused();
+    // FoundationDB refuses nothing: it stands still.
+    let before = progress.failed_calls();
     fill(&ballast)?;
-    while refused() == before {
-        ensure!(begin.elapsed() < RESERVE_TIME_MAX, "a full disk refused nothing");
+    while progress.failed_calls() == before {
+        ensure!(begin.elapsed() < RESERVE_TIME_MAX, "no call failed on a full disk");
         pause(Duration::from_millis(20));
     }
     pause(time);
-    Ok(std::fs::remove_file(ballast)?)
+    std::fs::remove_file(ballast)?;
+    site.store().map_or(Ok(()), StoreProcess::recover_from_full_disk)
 }
 
 fn power_cut(site: &mut Site) -> Result<()> {
