@@ -53,6 +53,9 @@ pub(crate) fn build(root: &Path, profile: &str) -> Result<()> {
     let status = Command::new("cargo")
         .args(["build", "--workspace", "--bin", PROGRAM, "--profile", profile])
         .args(["--target-dir", target])
+        // Cargo keeps apart what a wrapper built. Without one the copy's crates would replace
+        // the source's, and a later change of the source would not be built.
+        .env("RUSTC_WORKSPACE_WRAPPER", "env")
         .current_dir(root.join(COPY))
         .status()
         .context("cargo could not be started")?;
