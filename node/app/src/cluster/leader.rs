@@ -24,8 +24,10 @@ use super::upgrade;
 const LOOK_MS: u64 = 100;
 /// How often shards are placed although nothing waits for an owner, milliseconds.
 const PLACE_MS: u64 = 500;
-/// How often the Raft log's members are compared with the nodes, milliseconds.
-const MEMBERS_MS: u64 = 500;
+/// How often the features of the nodes are compared, milliseconds.
+const FEATURES_MS: u64 = 500;
+/// Pause after a change of the Raft log's members that failed, milliseconds.
+const MEMBERS_PAUSE_MS: u64 = 500;
 /// A leader that no majority answered for so long plans nothing, milliseconds.
 const QUORUM_MS_MAX: u64 = 2_000;
 
@@ -60,7 +62,8 @@ pub(crate) struct Leader {
 #[derive(Debug, Default)]
 struct Schedule {
     placed_ms: u64,
-    members_ms: u64,
+    features_ms: u64,
+    members_failed_ms: Option<u64>,
     loads: Loads,
     watchdog: Watchdog,
 }
@@ -131,10 +134,14 @@ impl Leader {
         let now_ms = self.parts.control.monotonic_ms();
         self.end_leases().await;
         self.help(&mut turns.watchdog, now_ms).await;
-        if now_ms.saturating_sub(turns.members_ms) >= MEMBERS_MS {
-            turns.members_ms = now_ms;
+        if now_ms.saturating_sub(turns.features_ms) >= FEATURES_MS {
+            turns.features_ms = now_ms;
             self.activate_features().await;
-            self.fit_members(status).await;
+        }
+        // At every look: with too few voters, the loss of one node may end all planning.
+        let has_paused = |failed_ms| now_ms.saturating_sub(failed_ms) >= MEMBERS_PAUSE_MS;
+        if turns.members_failed_ms.is_none_or(has_paused) {
+            turns.members_failed_ms = (!self.fit_members(status).await).then_some(now_ms);
         }
         if let Err(error) = turns.loads.look(&self.parts.store, now_ms).await {
             tracing::debug!(code = %error.code(), "loads could not be read");
@@ -221,8 +228,9 @@ impl Leader {
         }
     }
 
-    /// Adds nodes to the Raft log, takes those that left out of it, and chooses voters.
-    async fn fit_members(&self, status: &Status) {
+    /// Adds nodes to the Raft log, takes those that left out of it, and chooses voters. `false`
+    /// when something of that failed.
+    async fn fit_members(&self, status: &Status) -> bool {
         let plane = &self.parts.control.plane;
         let (wanted, left, voters) = self.parts.control.read(|state| {
             let wanted = addresses(state, status);
@@ -232,23 +240,28 @@ impl Leader {
             let left: Vec<NodeId> = status.members.keys().copied().filter(is_left).collect();
             (wanted, left, voters(state, status, self.parts.voters_max))
         });
+        let mut is_done = true;
         for (node, address) in wanted {
             if let Err(error) = plane.add_learner(node, &address).await {
                 tracing::debug!(node = node.0, %error, "a node is not in the Raft log yet");
+                is_done = false;
             }
         }
         let present: BTreeSet<NodeId> = status.voters().collect();
         if !voters.is_empty() && voters != present && !status.voters_change {
             if let Err(error) = plane.set_voters(voters).await {
                 tracing::debug!(%error, "the voters could not be changed now");
+                is_done = false;
             }
-            return;
+            return is_done;
         }
         for node in left.into_iter().filter(|node| !present.contains(node)) {
             if let Err(error) = plane.remove(node).await {
                 tracing::debug!(node = node.0, %error, "a node is still in the Raft log");
+                is_done = false;
             }
         }
+        is_done
     }
 
     async fn place(&self, loads: &Loads) {
@@ -283,7 +296,7 @@ fn addresses(state: &ControlState, status: &Status) -> Vec<(NodeId, String)> {
 /// The voters to strive for: an odd number of living nodes, those that vote already first, so
 /// that nothing changes without a reason. A voter that is down stays until another can take its
 /// place.
-fn voters(state: &ControlState, status: &Status, voters_max: usize) -> BTreeSet<NodeId> {
+pub(super) fn voters(state: &ControlState, status: &Status, voters_max: usize) -> BTreeSet<NodeId> {
     let is_member = |node: &NodeId| status.members.contains_key(node);
     let stays = |node: &Node| node.is_alive() && node.drain != Some(Drain::ForGood);
     let able = state.nodes().iter().filter(|(id, node)| is_member(id) && stays(node));

@@ -83,6 +83,7 @@ struct MemberShared {
     observer: Arc<LeaseObserver>,
     renewals: Arc<AtomicU64>,
     renewals_failed: AtomicU64,
+    voters_max: usize,
     status: NodeStatus,
     anchors: AnchorCounters,
     /// Says in the data directory that the node left, once.
@@ -136,6 +137,7 @@ impl Member {
             observer,
             renewals,
             renewals_failed: AtomicU64::new(0),
+            voters_max: config.voters_max,
             status,
             anchors: AnchorCounters::default(),
             farewell: Mutex::new(Some(farewell(&environment, data.clone(), identity.clone()))),

@@ -115,15 +115,21 @@ fn shards_split_merge_and_move_for_an_operator() {
 }
 
 #[test]
+fn three_nodes_that_are_ready_outlive_the_one_that_formed_them_live_1() {
+    let mut cluster = Cluster::begin(3, plain);
+    until("every node is ready", || (0..3).all(|at| cluster.node(at).is_ready()));
+    cluster.kill(0);
+    cluster.settle();
+    send_all(&cluster, 6, 1);
+    check_all(&cluster, 6, 1);
+}
+
+#[test]
 fn who_formed_a_cluster_comes_back_without_knowing_how_much_of_its_log_counts() {
     let mut cluster = Cluster::start(3, still);
     let shard = cluster.shards_of(0, 0)[0];
     cluster.operate(0, ClusterOperation::Split { shard, at: None }).unwrap();
     cluster.settle();
-    until("all nodes vote", || {
-        let status = cluster.node(0).runtime().block_on(cluster.node(0).operations.control());
-        status["raft"]["voters"].as_array().is_some_and(|voters| voters.len() == 3)
-    });
     (0..3).for_each(|at| cluster.kill(at));
     // It is written without a sync, so a power cut may take it.
     std::fs::remove_file(cluster.settings[0].data.join("raft/note")).unwrap();

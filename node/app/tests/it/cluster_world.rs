@@ -1,7 +1,8 @@
 //! Several nodes over one served store, each on a runtime of its own, so that one can be killed:
 //! its runtime is dropped, and with it every task and socket.
 
-use std::net::{SocketAddr, TcpListener};
+use std::io::{Read as _, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -93,6 +94,13 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts a served store and `count` nodes named `n1`, `n2` and so on.
     pub(crate) fn start(count: usize, setting: impl Fn(&mut Setting)) -> Self {
+        let cluster = Self::begin(count, setting);
+        cluster.settle();
+        cluster
+    }
+
+    /// The same, without waiting for the nodes to find each other.
+    pub(crate) fn begin(count: usize, setting: impl Fn(&mut Setting)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let environment = node_store_embedded::Environment {
             disk: Arc::new(RealDisk),
@@ -115,7 +123,6 @@ impl Cluster {
             let at = cluster.add(&setting);
             cluster.run(at).unwrap();
         }
-        cluster.settle();
         cluster
     }
 
@@ -161,6 +168,7 @@ impl Cluster {
         (config.cluster, config.security) = (Some(cluster), identities);
         config.runtime.node = name;
         config.ingest.receivers = receivers;
+        config.http = Some("127.0.0.1:0".to_owned());
         config.anchor_interval_seconds = 1;
         config.runtime.shards = SHARDS;
         let runtime = runtime();
@@ -212,7 +220,7 @@ impl Cluster {
         is_drained
     }
 
-    /// Waits until every node that runs is up and every shard is open.
+    /// Waits until every node that runs is up, every shard is open, and one of three can be lost.
     pub(crate) fn settle(&self) {
         let running = self.nodes.iter().flatten().count();
         until("every node up and every shard open", || {
@@ -220,6 +228,7 @@ impl Cluster {
                 let up = node.operations.nodes().iter().filter(|it| it["state"] == "up").count();
                 let shards = node.operations.shards();
                 up == running
+                    && (running < 3 || node.voters() == Some(3))
                     && !shards.is_empty()
                     && shards.iter().all(|shard| shard["state"] == "open")
             })
@@ -255,6 +264,23 @@ impl Cluster {
 impl Running {
     pub(crate) fn runtime(&self) -> &Runtime {
         self.runtime.as_ref().unwrap()
+    }
+
+    /// How many vote, as far as this node knows; nothing while that changes.
+    pub(crate) fn voters(&self) -> Option<usize> {
+        let raft = &self.runtime().block_on(self.operations.control())["raft"];
+        raft["voters"].as_array().filter(|_| raft["voters_change"] == false).map(Vec::len)
+    }
+
+    /// What `GET /ready` says.
+    pub(crate) fn is_ready(&self) -> bool {
+        let address = self.node.as_ref().unwrap().http_address().unwrap();
+        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+        stream
+            .write_all(b"GET /ready HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
+            .unwrap();
+        stream.read_to_string(&mut answer).unwrap();
+        answer.starts_with("HTTP/1.1 200")
     }
 
     /// Sends one result of a patient to this node.
