@@ -180,6 +180,15 @@ pub trait Disk: Send + Sync + 'static {
     /// Any [`DiskError`] except `Locked`.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError>;
 
+    /// The same where no file may be replaced. A disk that several processes use does it in one
+    /// step; a crash may then leave the file under both names.
+    ///
+    /// # Errors
+    /// [`DiskError::AlreadyExists`] when there is a target; those of [`Disk::rename`].
+    fn rename_new(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
+        rename_if_absent(self, from, to)
+    }
+
     /// Removes a file. Durable after [`Disk::sync_dir`].
     ///
     /// # Errors
@@ -204,6 +213,19 @@ pub trait Disk: Send + Sync + 'static {
     /// [`DiskError::Locked`] when another holder exists, also in this process;
     /// [`DiskError::Permission`] for a read-only directory.
     fn lock_dir(&self, directory: &Path) -> Result<Box<dyn DirectoryLock>, DiskError>;
+}
+
+/// [`Disk::rename_new`] in two steps.
+pub(crate) fn rename_if_absent(
+    disk: &(impl Disk + ?Sized),
+    from: &Path,
+    to: &Path,
+) -> Result<(), DiskError> {
+    match disk.open(to, OpenMode::Read) {
+        Ok(_) => Err(DiskError::AlreadyExists { path: to.to_path_buf() }),
+        Err(DiskError::NotFound { .. }) => disk.rename(from, to),
+        Err(error) => Err(error),
+    }
 }
 
 /// The whole of a small file; `None` when it does not exist.

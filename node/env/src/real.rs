@@ -229,6 +229,14 @@ impl Disk for RealDisk {
             .map_err(|error| DiskError::from_io(DiskOperation::Rename, from, &error))
     }
 
+    fn rename_new(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
+        match fs::hard_link(from, to) {
+            Ok(()) => self.remove(from),
+            // Also where the file system has no links.
+            Err(_) => crate::disk::rename_if_absent(self, from, to),
+        }
+    }
+
     fn remove(&self, path: &Path) -> Result<(), DiskError> {
         fs::remove_file(path)
             .map_err(|error| DiskError::from_io(DiskOperation::Remove, path, &error))

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use aws_lc_rs::aead::NONCE_LEN;
 use futures::future::{BoxFuture, ready};
-use node_env::{Disk, Rng, read_file, replace_file};
-use zeroize::Zeroize;
+use node_env::{Disk, DiskError, OpenMode, Rng, read_file, replace_file};
+use zeroize::{Zeroize, Zeroizing};
 
 use crate::aead;
 use crate::error::RootError;
@@ -48,6 +48,8 @@ pub trait RootKey: Send + Sync {
 
 /// The first word of each line of the file.
 const MARK: &str = "medulla-root-key";
+/// Between the file's name and a random number, in the name under which it is first written.
+const DRAFT: &str = ".draft-";
 const NUMBER_BYTES: usize = 4;
 
 /// A root key in a file: a line a version, the newest first. Whoever reads it and the keyring reads
@@ -78,29 +80,45 @@ impl FileRoot {
         versions.ok_or_else(|| RootError::Damaged { name: self.name() })
     }
 
-    fn write(&self, versions: &[(u32, Secret)]) -> Result<(), RootError> {
-        let mut text = String::new();
-        for (number, key) in versions {
-            let mut digits = hex::encode(key.expose());
-            text.push_str(&format!("{MARK} {number} "));
-            text.push_str(&digits);
-            text.push('\n');
-            digits.zeroize();
-        }
-        let folder = self.path.parent().unwrap_or(Path::new("."));
+    /// Folder and name of the file.
+    fn place(&self) -> (&Path, &str) {
         let name = self.path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let written = replace_file(&*self.disk, folder, name, text.as_bytes());
-        text.zeroize();
-        Ok(written?)
+        (self.path.parent().unwrap_or(Path::new(".")), name)
+    }
+
+    fn write(&self, versions: &[(u32, Secret)]) -> Result<(), RootError> {
+        let (folder, name) = self.place();
+        // A crash may have left the first version under its draft's name too.
+        let draft = format!("{name}{DRAFT}");
+        for left in self.disk.list(folder)?.iter().filter(|file| file.starts_with(&draft)) {
+            self.disk.remove(&folder.join(left))?;
+        }
+        Ok(replace_file(&*self.disk, folder, name, text(versions).as_bytes())?)
+    }
+
+    /// Makes the file, unless another node that starts just now was faster: the key of that one may
+    /// have wrapped a keyring already, and must stay (KEY-1).
+    fn create(&self) -> Result<(), RootError> {
+        let (folder, name) = self.place();
+        let draft = folder.join(format!("{name}{DRAFT}{:016x}", self.rng.next_u64()));
+        let file = self.disk.open(&draft, OpenMode::CreateNew)?;
+        file.write_at(0, text(&[(1, Secret::draw(&*self.rng))]).as_bytes())?;
+        file.sync_data()?;
+        match self.disk.rename_new(&draft, &self.path) {
+            Err(DiskError::AlreadyExists { .. }) => self.disk.remove(&draft)?,
+            other => other?,
+        }
+        Ok(self.disk.sync_dir(folder)?)
     }
 
     fn wrap_now(&self, key: &Secret) -> Result<Vec<u8>, RootError> {
         let mut versions = self.versions()?;
         if versions.is_empty() {
-            versions.push((1, Secret::draw(&*self.rng)));
-            self.write(&versions)?;
+            self.create()?;
+            versions = self.versions()?;
         }
-        let (number, root) = &versions[0];
+        let (number, root) =
+            versions.first().ok_or_else(|| RootError::Missing { name: self.name() })?;
         // Drawn, and used a few times in the life of a key.
         let mut nonce = [0; NONCE_LEN];
         self.rng.fill(&mut nonce);
@@ -155,6 +173,16 @@ fn in_a_folder(path: PathBuf) -> PathBuf {
     if is_bare { Path::new(".").join(path) } else { path }
 }
 
+fn text(versions: &[(u32, Secret)]) -> Zeroizing<String> {
+    let mut text = Zeroizing::new(String::new());
+    for (number, key) in versions {
+        text.push_str(&format!("{MARK} {number} "));
+        text.push_str(&Zeroizing::new(hex::encode(key.expose())));
+        text.push('\n');
+    }
+    text
+}
+
 fn version(line: &str) -> Option<(u32, Secret)> {
     let mut words = line.split(' ');
     let (mark, number, digits) = (words.next()?, words.next()?, words.next()?);
@@ -189,12 +217,39 @@ impl RootKey for FileRoot {
 
 #[cfg(test)]
 mod tests {
+    use futures::executor::block_on;
+    use node_env::fake::{FakeDisk, SeededRng};
+
     use super::*;
+
+    fn root(disk: &Arc<FakeDisk>, seed: u64) -> FileRoot {
+        let disk: Arc<FakeDisk> = Arc::clone(disk);
+        disk.create_dir(Path::new("/keys")).unwrap();
+        FileRoot::new(disk, Arc::new(SeededRng::new(seed)), "/keys/root.key")
+    }
+
+    #[test]
+    fn a_node_that_found_no_key_leaves_the_one_of_a_faster_node_key_1() {
+        let disk = Arc::new(FakeDisk::new(1));
+        let (fast, slow) = (root(&disk, 2), root(&disk, 3));
+        let wrapped = block_on(fast.wrap(&Secret::new([7; 32]))).unwrap();
+        slow.create().unwrap();
+        assert_eq!(block_on(slow.unwrap(&wrapped)).unwrap().expose(), &[7; 32]);
+        assert_eq!(disk.list(Path::new("/keys")).unwrap(), ["root.key"]);
+    }
+
+    #[test]
+    fn a_draft_that_a_crash_left_goes_with_the_version_that_it_may_hold_key_1() {
+        let disk = Arc::new(FakeDisk::new(1));
+        let root = root(&disk, 2);
+        root.create().unwrap();
+        disk.open(Path::new("/keys/root.key.draft-01"), OpenMode::CreateNew).unwrap();
+        block_on(root.renew()).unwrap();
+        assert_eq!(disk.list(Path::new("/keys")).unwrap(), ["root.key"]);
+    }
 
     #[test]
     fn a_root_key_that_is_named_without_a_folder_is_found_again() {
-        use futures::executor::block_on;
-        use node_env::fake::{FakeDisk, SeededRng};
         for path in ["root.key", "keys/root.key", "/keys/root.key"] {
             let disk = Arc::new(FakeDisk::new(1));
             let root = FileRoot::new(disk, Arc::new(SeededRng::new(2)), path);

@@ -31,6 +31,13 @@ fn check(disk: &dyn Disk, root: &Path) {
     assert_eq!(disk.list(&directory).unwrap(), ["b"]);
     let reader = disk.open(&directory.join("b"), OpenMode::Read).unwrap();
     assert_eq!(reader.length(), Ok(4));
+    disk.open(&path, OpenMode::CreateNew).unwrap();
+    let taken = disk.rename_new(&path, &directory.join("b"));
+    assert_eq!(taken, Err(DiskError::AlreadyExists { path: directory.join("b") }));
+    assert_eq!(disk.open(&directory.join("b"), OpenMode::Read).unwrap().length(), Ok(4));
+    disk.remove(&directory.join("b")).unwrap();
+    disk.rename_new(&path, &directory.join("b")).unwrap();
+    assert_eq!(disk.list(&directory).unwrap(), ["b"]);
     disk.remove(&directory.join("b")).unwrap();
     assert!(matches!(disk.remove(&directory.join("b")), Err(DiskError::NotFound { .. })));
     let lock = disk.lock_dir(&directory).unwrap();
