@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use actors_patient::command::Reply;
-use actors_store::{CommitFuture, CommitRequest, ReadFuture, Snapshot, Store};
+use actors_store::{CommitError, CommitFuture, CommitRequest, ReadFuture, Snapshot, Store};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use schema_types::cluster::{Epoch, HashRange};
 use schema_types::ids::{EntityId, ShardCount, ShardId};
 
-use super::cluster::{Cluster, Way};
+use super::cluster::{Cluster, Way, shard_of, total};
 use super::world::{
     World, patient, potassium, state, submit, timer_rows, until, verified_records, verified_shards,
 };
@@ -208,6 +208,32 @@ async fn a_zombie_under_load_commits_nothing_behind_the_next_claim_own_1() {
     assert!(old.open_shards().is_empty());
     assert_eq!(old.metrics().shards_lost.get(), u64::from(SHARDS.0));
     verified_records(&new).await;
+}
+
+/// The owner row was still the old owner's when its batch compared it.
+#[tokio::test(start_paused = true)]
+async fn a_commit_that_a_claim_overtakes_on_its_way_has_no_effect_own_1() {
+    let cluster = Cluster::new(2, &[0, 1]).await;
+    let entity = cluster.patients(&[0]).remove(0);
+    let (sent, is_sent) = tokio::sync::oneshot::channel();
+    let mut sent = Some(sent);
+    cluster.stores[0].hook(move |request| {
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        drop(sent.take()?.send((request.clone(), answer)));
+        Some(Box::pin(async { answered.await.unwrap() }) as CommitFuture)
+    });
+    let overtaking = async {
+        let (request, answer) = is_sent.await.unwrap();
+        cluster.open(shard_of(&entity), 1).await;
+        let late = cluster.world.store.commit(request).await;
+        assert_eq!(late, Err(CommitError::Conflict));
+        answer.send(late).unwrap();
+    };
+    let sending = submit(&cluster.nodes[0], &entity, "m", potassium(40, 1));
+    // The old owner passes it on.
+    tokio::join!(sending, overtaking).0.unwrap();
+    assert_eq!(total(&cluster.nodes[1], &entity).await, 1);
+    cluster.is_sound().await;
 }
 
 #[tokio::test(start_paused = true)]
