@@ -57,7 +57,7 @@ pub(crate) struct Report {
 #[derive(Debug, Args)]
 pub(crate) struct Run {
     /// `kill9`, `fsync-order`, `disk-full`, over three nodes `failover`, `zombie`, `rolling`,
-    /// `moves`, `upgrade`, or `all`.
+    /// `moves`, `upgrade`, `regions` (needs FoundationDB), or `all`.
     #[arg(long)]
     pub(crate) scenario: String,
     /// How long faults are injected, seconds.
@@ -72,7 +72,7 @@ pub(crate) struct Run {
     /// Seed of fault times and contents.
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Nodes and their store speak mutual TLS; for the scenarios over three nodes.
+    /// Nodes and their store speak mutual TLS; for the scenarios over `medulla store`.
     #[arg(long)]
     pub(crate) tls: bool,
     /// The binary of an earlier release, for `upgrade`.

@@ -5,6 +5,7 @@
 mod arguments;
 mod bedside;
 mod cluster;
+mod foundationdb;
 mod http;
 mod mllp;
 mod process;

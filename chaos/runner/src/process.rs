@@ -89,11 +89,16 @@ pub(crate) fn log_to(command: &mut Command, path: &Path) -> Result<()> {
 
 /// Runs a tool of the system to its end.
 pub(crate) fn tool(name: &str, arguments: &[&str]) -> Result<()> {
+    tool_output(name, arguments).map(drop)
+}
+
+/// The same; gives what it printed.
+pub(crate) fn tool_output(name: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(name).args(arguments).stdin(Stdio::null()).output();
     let output = output.with_context(|| format!("{name} cannot be run"))?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{name} {}: {}", arguments.join(" "), said.trim());
-    Ok(())
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 impl NodeProcess {

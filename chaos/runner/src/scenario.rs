@@ -6,6 +6,7 @@ mod failover;
 mod fsync_order;
 mod kill9;
 mod moves;
+mod regions;
 mod rolling;
 mod upgrade;
 mod zombie;
@@ -14,6 +15,7 @@ use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
 use crate::arguments::Run;
+use crate::foundationdb;
 
 /// A scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,9 +36,11 @@ pub(crate) enum Name {
     Moves,
     /// A cluster of an earlier release is upgraded, taken back, and upgraded for good.
     Upgrade,
+    /// Each data centre of a FoundationDB in two regions is lost in turn.
+    Regions,
 }
 
-const ALL: [Name; 8] = [
+const ALL: [Name; 9] = [
     Name::Kill9,
     Name::FsyncOrder,
     Name::DiskFull,
@@ -45,6 +49,7 @@ const ALL: [Name; 8] = [
     Name::Rolling,
     Name::Moves,
     Name::Upgrade,
+    Name::Regions,
 ];
 
 impl Name {
@@ -58,6 +63,7 @@ impl Name {
             Self::Rolling => "rolling",
             Self::Moves => "moves",
             Self::Upgrade => "upgrade",
+            Self::Regions => "regions",
         }
     }
 }
@@ -66,7 +72,11 @@ impl Name {
 pub(crate) fn named(run: &Run) -> Result<Vec<Name>> {
     let word = &run.scenario[..];
     if word == "all" {
-        let can_run = |name: &Name| *name != Name::Upgrade || run.previous.is_some();
+        let can_run = |name: &Name| match name {
+            Name::Upgrade => run.previous.is_some(),
+            Name::Regions => !run.tls && foundationdb::is_at_hand(),
+            _ => true,
+        };
         return Ok(ALL.into_iter().filter(can_run).collect());
     }
     match ALL.into_iter().find(|name| name.label() == word) {
@@ -130,6 +140,7 @@ pub(crate) fn run(name: Name, run: &Run) -> Result<Outcome> {
         Name::Rolling => rolling::run(run),
         Name::Moves => moves::run(run),
         Name::Upgrade => upgrade::run(run),
+        Name::Regions => regions::run(run),
     }
 }
 

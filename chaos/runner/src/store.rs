@@ -1,4 +1,4 @@
-//! The store of a cluster as a process: `medulla store`, or a FoundationDB of one server.
+//! The store of a cluster as a process: `medulla store`, or a server of FoundationDB.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -6,9 +6,8 @@ use std::process::{Child, Command};
 
 use anyhow::{Context, Result, ensure};
 
+use crate::foundationdb::{self, Database};
 use crate::process::{free_address, log_to, tool};
-
-const FDBSERVER: &str = "fdbserver";
 
 /// A store that can be killed and started again.
 pub(crate) struct StoreProcess {
@@ -38,24 +37,28 @@ impl StoreProcess {
         ];
         let arguments = own.into_iter().chain(more).collect();
         let options = vec![format!("--store=tcp://{address}")];
+        Self::started(binary, arguments, folder, (address, options))
+    }
+
+    /// Starts a FoundationDB of one server.
+    pub(crate) fn foundationdb(data: &Path, folder: &Path) -> Result<Self> {
+        let address = free_address()?;
+        let database = Database::new(&[address], folder)?;
+        let server = database.serve("only", address, data)?;
+        database.create("")?;
+        Ok(server)
+    }
+
+    /// Starts a program that listens at an address, which nodes reach with these options.
+    pub(crate) fn started(
+        binary: &Path,
+        arguments: Vec<String>,
+        folder: &Path,
+        (address, options): (SocketAddr, Vec<String>),
+    ) -> Result<Self> {
         let (binary, log) = (binary.to_path_buf(), folder.join("store.log"));
         let mut store = Self { binary, arguments, log, address, options, child: None };
         store.start()?;
-        Ok(store)
-    }
-
-    /// Starts `fdbserver` and makes a database.
-    pub(crate) fn foundationdb(data: &Path, folder: &Path) -> Result<Self> {
-        let (address, file) = (free_address()?, folder.join("fdb.cluster"));
-        std::fs::write(&file, format!("chaos:chaos@{address}\n"))?;
-        let [file, data, logs] = [&file, data, folder].map(|path| path.display().to_string());
-        let arguments = ["-C", &file, "-p", &address.to_string(), "-d", &data, "-L", &logs];
-        let arguments = arguments.map(str::to_owned).to_vec();
-        let options = vec![format!("--store=fdb:{file}"), format!("--root-key={logs}/root.key")];
-        let (binary, log) = (FDBSERVER.into(), folder.join("store.log"));
-        let mut store = Self { binary, arguments, log, address, options, child: None };
-        store.start()?;
-        tool("fdbcli", &["-C", &file, "--timeout", "60", "--exec", "configure new single ssd"])?;
         Ok(store)
     }
 
@@ -70,7 +73,7 @@ impl StoreProcess {
     /// `medulla store` goes on by itself. `fdbserver` gives up its roles or ends at the first write
     /// that fails, and is started again.
     pub(crate) fn recover_from_full_disk(&mut self) -> Result<()> {
-        if self.binary != Path::new(FDBSERVER) {
+        if self.binary != Path::new(foundationdb::SERVER) {
             return Ok(());
         }
         self.kill()?;

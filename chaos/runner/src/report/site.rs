@@ -7,9 +7,9 @@ use anyhow::{Context, Result};
 
 use super::disk::Disk;
 use crate::cluster::Cluster;
-use crate::http;
-use crate::process::{NodeProcess, tool};
+use crate::process::NodeProcess;
 use crate::store::StoreProcess;
+use crate::{foundationdb, http};
 
 /// The group of the first node; the others follow.
 const FIRST_GROUP: u32 = 61_001;
@@ -35,7 +35,7 @@ impl Setup {
     }
 
     pub(super) fn is_at_hand(self) -> bool {
-        self != Self::Fdb || tool("fdbserver", &["--version"]).is_ok()
+        self != Self::Fdb || foundationdb::is_at_hand()
     }
 }
 

@@ -15,7 +15,7 @@ use crate::process;
 use crate::workload::{self, Acknowledged, Progress};
 
 /// Nodes of the clusters under test.
-const NODES: usize = 3;
+pub(crate) const NODES: usize = 3;
 
 /// A cluster whose clients send.
 pub(crate) struct Loaded {
@@ -31,9 +31,14 @@ impl Loaded {
 
     /// The same with another binary, and clients of another temper.
     pub(crate) fn start_with(binary: &Path, run: &Run, progress: Progress) -> Result<Self> {
-        let (cluster, progress) = (Cluster::start(binary, NODES, run.tls)?, Arc::new(progress));
+        Ok(Self::on(Cluster::start(binary, NODES, run.tls)?, run, progress))
+    }
+
+    /// Starts the clients of a cluster that runs.
+    pub(crate) fn on(cluster: Cluster, run: &Run, progress: Progress) -> Self {
+        let progress = Arc::new(progress);
         let clients = workload::start(run.clients, &cluster.mllp(), &progress);
-        Ok(Self { cluster, progress, clients })
+        Self { cluster, progress, clients }
     }
 
     /// Ends the load and checks that all that was acknowledged is there once (ACK-1, ONCE-1) and
