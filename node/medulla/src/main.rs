@@ -31,7 +31,7 @@ use commands::{
 };
 use failure::Failure;
 use screen::{Colours, Screen};
-use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::filter::{FilterExt, filter_fn};
 use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
 
 /// The hot path allocates small things on one thread and frees them on another, which the system's
@@ -91,9 +91,15 @@ fn start_log(asked: &Asked, colours: Colours) -> Result<(), Failure> {
         .with_writer(std::io::stderr)
         .with_ansi(colours.are_on(&std::io::stderr()));
     // Whatever is asked for, nothing that quotes calls between nodes (PHI-1).
-    let lines = lines.with_filter(filter_fn(node_app::may_be_logged)).with_filter(filter);
-    tracing_subscriber::registry().with(lines).init();
+    let wanted = filter_fn(|what| node_app::may_be_logged(what) && !is_span_of_actor(what));
+    tracing_subscriber::registry().with(lines.with_filter(wanted.and(filter))).init();
     Ok(())
+}
+
+/// It tells a number that means nothing to anybody, and would be kept for every loaded patient and
+/// entered for every command.
+fn is_span_of_actor(what: &tracing::Metadata<'_>) -> bool {
+    what.is_span() && what.target() == "ractor::actor"
 }
 
 fn run(command: Command, screen: Screen) -> Result<(), Failure> {
