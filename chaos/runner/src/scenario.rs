@@ -75,7 +75,13 @@ pub(crate) fn named(run: &Run) -> Result<Vec<Name>> {
         let can_run = |name: &Name| match name {
             Name::Upgrade => run.previous.is_some(),
             Name::Regions => !run.tls && foundationdb::is_at_hand(),
-            _ => true,
+            Name::Kill9
+            | Name::FsyncOrder
+            | Name::DiskFull
+            | Name::Failover
+            | Name::Zombie
+            | Name::Rolling
+            | Name::Moves => true,
         };
         return Ok(ALL.into_iter().filter(can_run).collect());
     }
