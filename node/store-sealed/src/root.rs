@@ -90,7 +90,11 @@ impl FileRoot {
         let (folder, name) = self.place();
         // A crash may have left the first version under its draft's name too.
         let draft = format!("{name}{DRAFT}");
-        for left in self.disk.list(folder)?.iter().filter(|file| file.starts_with(&draft)) {
+        let files = match self.disk.list(folder) {
+            Err(DiskError::NotFound { .. }) => Vec::new(),
+            listed => listed?,
+        };
+        for left in files.iter().filter(|file| file.starts_with(&draft)) {
             self.disk.remove(&folder.join(left))?;
         }
         Ok(replace_file(&*self.disk, folder, name, text(versions).as_bytes())?)
