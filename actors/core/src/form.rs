@@ -11,9 +11,11 @@ pub enum RecordForm {
     Second,
     /// Plans for monitoring at home.
     Third,
+    /// Identity checks in commands, former names, corrections and device association periods.
+    Fourth,
 }
 
 impl RecordForm {
     /// What this release writes when nobody holds it back.
-    pub const NEWEST: Self = Self::Third;
+    pub const NEWEST: Self = Self::Fourth;
 }

@@ -25,10 +25,17 @@ impl Feature {
     /// Records of patients hold plans for monitoring at home, and whoever stores a resource writes
     /// the rows that find it.
     pub const RECORDS_FOUND: Self = Self(4);
+    /// Patient and device records hold former names, corrections and association periods.
+    pub const IDENTITY_CHECKED: Self = Self(5);
 
     /// What this software can do beyond the base.
-    pub const SUPPORTED: [Self; 4] =
-        [Self::SPLIT_AND_MERGE, Self::SHARDS_TAKEN_OVER, Self::ALERTS_HANDLED, Self::RECORDS_FOUND];
+    pub const SUPPORTED: [Self; 5] = [
+        Self::SPLIT_AND_MERGE,
+        Self::SHARDS_TAKEN_OVER,
+        Self::ALERTS_HANDLED,
+        Self::RECORDS_FOUND,
+        Self::IDENTITY_CHECKED,
+    ];
 
     /// What this software can do, as a node says it when it joins.
     #[must_use]

@@ -100,10 +100,16 @@ error_codes! {
     ErasureRefused = "MED-PAT-007";
     /// A message names a patient by number whose name and birth date are another person's.
     PatientMismatch = "MED-PAT-008";
+    /// A move, retraction or split cannot be applied or reverted.
+    CorrectionRefused = "MED-PAT-009";
+    /// The number of an order, prescription or claim does not identify exactly one item.
+    ItemConflict = "MED-PAT-010";
     /// A slot, or the time of somebody who is to be there, is taken already.
     SlotTaken = "MED-APPT-001";
     /// There is no such device.
     DeviceUnknown = "MED-DEV-001";
+    /// A device value cannot be attributed to a patient.
+    DeviceValueUnattributed = "MED-DEV-002";
     /// There is no such facility.
     FacilityUnknown = "MED-FAC-001";
     /// The purpose of use is missing or not allowed.
@@ -155,6 +161,10 @@ error_codes! {
     KeysRefused = "MED-NODE-016";
     /// The log of a backup cannot go on, or does not have the time that was asked for.
     BackupLog = "MED-NODE-017";
+    /// A feed (MQTT, Kafka, bucket or folder) cannot make progress.
+    FeedStalled = "MED-NODE-018";
+    /// The search index, the lake or the image archive differs from the journal.
+    Inconsistent = "MED-NODE-019";
     /// The control plane refuses what an operator or a node asked for; the reason is given.
     ClusterRefused = "MED-CLUS-001";
     /// The control plane has no leader that a majority follows; nothing was done.
@@ -191,10 +201,16 @@ error_codes! {
     FilePerson = "MED-FILE-007";
     /// A kind of document, transaction or measurement that has no place here.
     FileKind = "MED-FILE-008";
+    /// The input is marked as test or training data and is not recorded.
+    FileNotProduction = "MED-FILE-009";
     /// The bytes are no DICOM file that can be read.
     DicomUnreadable = "MED-DICOM-001";
     /// Pixels or sounds of a DICOM file may tell who the patient is.
     DicomMayShowPatient = "MED-DICOM-002";
+    /// The instance was rejected by a rejection note or deleted.
+    DicomRejected = "MED-DICOM-003";
+    /// The file of an indexed instance is missing or corrupt.
+    DicomFileLost = "MED-DICOM-004";
 }
 
 impl std::fmt::Display for ErrorCode {

@@ -77,7 +77,9 @@ impl Core {
     ) -> Result<(), SubmitError> {
         match self.barrier.form() {
             RecordForm::NEWEST => Ok(()),
-            form @ (RecordForm::First | RecordForm::Second) => Ok(E::put_in_form(command, form)?),
+            form @ (RecordForm::First | RecordForm::Second | RecordForm::Third) => {
+                Ok(E::put_in_form(command, form)?)
+            }
         }
     }
 

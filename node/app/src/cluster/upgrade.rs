@@ -30,10 +30,12 @@ pub(super) fn lagging(state: &ControlState) -> Vec<String> {
 
 /// The form of records that every node reads.
 pub(super) fn common_form(state: &ControlState) -> RecordForm {
-    match [Feature::ALERTS_HANDLED, Feature::RECORDS_FOUND].map(|one| state.is_active(one)) {
-        [true, true] => RecordForm::Third,
-        [true, false] => RecordForm::Second,
-        [false, _] => RecordForm::First,
+    let features = [Feature::ALERTS_HANDLED, Feature::RECORDS_FOUND, Feature::IDENTITY_CHECKED];
+    match features.map(|one| state.is_active(one)) {
+        [true, true, true] => RecordForm::Fourth,
+        [true, true, false] => RecordForm::Third,
+        [true, false, _] => RecordForm::Second,
+        [false, _, _] => RecordForm::First,
     }
 }
 
