@@ -222,6 +222,9 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::SlotTaken
         | ErrorCode::CommandIdReused
         | ErrorCode::FilePerson
+        | ErrorCode::CorrectionRefused
+        | ErrorCode::ItemConflict
+        | ErrorCode::DicomRejected
         | ErrorCode::ErasureRefused
         | ErrorCode::KeysRefused
         | ErrorCode::BackupLog
@@ -237,6 +240,8 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::ClinicalUnit
         | ErrorCode::DicomUnreadable
         | ErrorCode::DicomMayShowPatient
+        | ErrorCode::DeviceValueUnattributed
+        | ErrorCode::FileNotProduction
         | ErrorCode::EntityLimit
         | ErrorCode::FileCut
         | ErrorCode::FileKind
@@ -264,6 +269,7 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::EntityFailed
         | ErrorCode::ShardMoved
         | ErrorCode::ClusterNoQuorum
+        | ErrorCode::FeedStalled
         | ErrorCode::QueryTooLong => 503,
         ErrorCode::DeadlineExceeded | ErrorCode::ClusterOutcomeUnknown => 504,
         ErrorCode::DiskFull => 507,
@@ -271,6 +277,8 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::DataDirectoryInUse
         | ErrorCode::AddressInUse
         | ErrorCode::DataDamaged
+        | ErrorCode::DicomFileLost
+        | ErrorCode::Inconsistent
         | ErrorCode::TransportSecurityRequired
         | ErrorCode::AuditBroken => 500,
     }
