@@ -5,12 +5,16 @@
 //! answer goes out (AUD-1).
 
 mod access;
+mod admit;
+mod filing;
 mod find;
 mod get;
 mod put;
+mod reject;
 mod steps;
 mod summary;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,21 +22,34 @@ use futures::future::BoxFuture;
 use node_ingest::error::ApiError;
 use node_ingest::foreign::{Change, ForeignFile, KeepsImages, TakenFile, TakenResource};
 use node_ingest::gateway::{Caller, Gateway};
+use node_ingest::resources;
 use schema_dicom::Attributes;
 use schema_drafts::LeftOut;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, SourceId, TenantId};
 use schema_types::phi::Phi;
 
-use crate::index::{Address, InstanceRecord};
+use crate::index::InstanceRecord;
 use crate::objects::{ObjectError, Objects};
 use crate::studies::GrowingStudies;
 
 pub use find::{Found, Page};
 pub use get::Selection;
+pub use reject::RejectedInstance;
 
+pub(crate) use filing::{ENTERED_IN_ERROR, FiledStudy, IMAGING_STUDY};
+pub(crate) use get::not_rewritable;
 pub(crate) use steps::{StepError, ToldStep};
-pub(crate) use summary::{StudySummary, summarize};
+pub(crate) use summary::summarize;
+
+/// Settings of an archive.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ArchiveOptions {
+    /// Whether instances stay available after a rejection note for quality reasons.
+    pub shows_rejected_for_quality: bool,
+    /// The default issuer of Patient IDs by source, for files that are replayed from quarantine.
+    pub issuers: BTreeMap<String, String>,
+}
 
 /// The archive of a node. Cheap to clone.
 #[derive(Clone)]
@@ -40,6 +57,7 @@ pub struct Archive {
     pub(crate) gateway: Gateway,
     pub(crate) objects: Arc<dyn Objects>,
     pub(crate) growing: Arc<GrowingStudies>,
+    pub(crate) options: Arc<ArchiveOptions>,
 }
 
 impl std::fmt::Debug for Archive {
@@ -55,7 +73,13 @@ impl Archive {
     /// An archive over a place for objects.
     #[must_use]
     pub fn new(gateway: Gateway, objects: Arc<dyn Objects>) -> Self {
-        Self { gateway, objects, growing: Arc::default() }
+        Self { gateway, objects, growing: Arc::default(), options: Arc::default() }
+    }
+
+    /// The same archive with other settings.
+    #[must_use]
+    pub fn with_options(self, options: ArchiveOptions) -> Self {
+        Self { options: Arc::new(options), ..self }
     }
 
     /// The same archive for the callers of another organisation.
@@ -79,7 +103,8 @@ impl KeepsImages for Archive {
         file: &'a ForeignFile,
     ) -> BoxFuture<'a, Result<TakenFile, ApiError>> {
         Box::pin(async move {
-            let (source, issuer) = (file.source.clone(), String::new());
+            let issuer = self.options.issuers.get(file.source.as_str()).cloned();
+            let (source, issuer) = (file.source.clone(), issuer.unwrap_or_default());
             let sent = SentInstance { source, issuer, file: file.bytes.to_vec() };
             let stored = self.of_tenant(&gateway.tenant).store(caller, sent).await?;
             let change = if stored.is_repeat { Change::None } else { Change::Updated };
@@ -89,6 +114,22 @@ impl KeepsImages for Archive {
             let cut = LeftOut::new(ErrorCode::FileCut, "", stored.warning);
             let left = if cut.reason.is_empty() { Vec::new() } else { vec![cut] };
             Ok(TakenFile { resources, left, quarantined: Vec::new() })
+        })
+    }
+
+    fn follow<'a>(
+        &'a self,
+        gateway: &'a Gateway,
+        imaging_study: &'a str,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let (snapshot, name) =
+                (gateway.runtime.snapshot().await?, (IMAGING_STUDY, imaging_study));
+            let resource = resources::latest_content(gateway, &*snapshot, name).await?;
+            match resource.as_ref().and_then(filing::study_uid) {
+                Some(uid) => self.of_tenant(&gateway.tenant).refresh(uid).await,
+                None => Ok(()),
+            }
         })
     }
 }
@@ -152,6 +193,9 @@ pub struct Instance {
     /// Of the object itself, such as its number and the size of its frames.
     pub attributes: Attributes,
     record: InstanceRecord,
+    /// The issuer of a Patient ID that names none.
+    issuer: String,
+    current: Arc<filing::CurrentPatient>,
 }
 
 impl std::fmt::Debug for Instance {
@@ -166,25 +210,6 @@ impl Instance {
     pub(crate) const fn digest(&self) -> [u8; 32] {
         self.record.digest
     }
-
-    fn new(patient: EntityId, at: Address, record: InstanceRecord) -> Self {
-        let Address { study, series, instance } = at;
-        Self {
-            study,
-            series,
-            instance,
-            sop_class: record
-                .attributes
-                .first(dicom_dictionary_std::tags::SOP_CLASS_UID)
-                .to_owned(),
-            syntax: record.syntax.clone(),
-            length: record.length,
-            data_set_at: record.data_set_at,
-            patient,
-            attributes: record.attributes.clone(),
-            record,
-        }
-    }
 }
 
 /// Bytes of an image: nothing prints them.
@@ -192,4 +217,8 @@ pub type ImageBytes = Phi<Bytes>;
 
 pub(crate) fn failed(error: &ObjectError) -> ApiError {
     ApiError::new(error.code(), error.to_string())
+}
+
+fn too_many(limit: usize, what: &str) -> ApiError {
+    ApiError::new(ErrorCode::QueryLimit, format!("there are more than {limit} {what}"))
 }

@@ -10,19 +10,30 @@
 //! | `image-uid` | instance | study and series |
 //! | `image-found` | which attribute, its value, study | nothing |
 //! | `image-day` | day of the study, study | nothing |
+//! | `image-rejected` | study, instance | [`Rejection`] |
 //! | `image-news` | study | when something came that its record does not count yet |
+
+mod refile;
+mod rejections;
+mod scan;
 
 use actors_runtime::SubmitError;
 use actors_store::tuple::{TupleReader, TupleWriter};
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, keys};
 use bytes::Bytes;
+use chrono::{Datelike as _, NaiveDate};
+use dicom_dictionary_std::tags;
 use schema_dicom::Attributes;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::STUDY_INSTANCES_MAX;
-use crate::objects::ObjectKey;
+use crate::limits::INDEX_ROWS_MAX;
+use crate::objects::{ObjectKey, ObjectName};
+
+pub(crate) use refile::refile;
+pub(crate) use rejections::{Reason, Rejection, clear_rejection, rejection_row, rejections};
+pub(crate) use scan::{IndexedFile, Scan};
 
 const STUDY: &str = "image-study";
 const SERIES: &str = "image-series";
@@ -31,6 +42,7 @@ const FORMER: &str = "image-former";
 const UID: &str = "image-uid";
 const FOUND: &str = "image-found";
 const DAY: &str = "image-day";
+const REJECTION: &str = "image-rejected";
 const NEWS: &str = "image-news";
 
 /// Attributes by whose whole value studies are found.
@@ -88,12 +100,39 @@ pub(crate) struct InstanceRecord {
     pub(crate) received_at: i64,
 }
 
+impl InstanceRecord {
+    /// The name of its file.
+    pub(crate) fn object(&self) -> ObjectName {
+        self.key.name(&self.digest)
+    }
+}
+
+/// The row of a series.
+pub(crate) struct SeriesRow {
+    pub(crate) owner: EntityId,
+    pub(crate) uid: String,
+    pub(crate) record: SeriesRecord,
+}
+
+/// The row of an instance.
+pub(crate) struct InstanceRow {
+    pub(crate) owner: EntityId,
+    pub(crate) at: Address,
+    pub(crate) record: InstanceRecord,
+}
+
 /// The UIDs that lead to an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Address {
     pub(crate) study: String,
     pub(crate) series: String,
     pub(crate) instance: String,
+}
+
+impl Address {
+    pub(crate) fn uids(&self) -> (&str, Option<&str>, Option<&str>) {
+        (&self.study, Some(&self.series), Some(&self.instance))
+    }
 }
 
 fn index(name: &str, tenant: &TenantId) -> TupleWriter {
@@ -133,27 +172,53 @@ fn parse(
     Ok((found, EntityId::new(tenant.clone(), kind, &key)))
 }
 
-/// The rows of a new study and its first object.
-pub(crate) fn study_rows(
-    owner: &EntityId,
-    uid: &str,
-    day: i64,
-    record: &StudyRecord,
-) -> Result<Vec<Mutation>, SubmitError> {
-    use dicom_dictionary_std::tags;
+/// All rows with a prefix: more than the limit is an error, never a shorter list (LOSS-1).
+async fn all_rows(
+    snapshot: &dyn Snapshot,
+    prefix: &[u8],
+) -> Result<Vec<(Bytes, Bytes)>, SubmitError> {
+    let all = RangeQuery::forward(KeyRange::prefix(prefix), INDEX_ROWS_MAX + 1);
+    let rows = all.read(snapshot).await?;
+    if rows.len() > INDEX_ROWS_MAX {
+        return Err(damaged("a study has more index rows than its limit allows"));
+    }
+    Ok(rows)
+}
 
-    let tenant = owner.tenant();
-    let mut rows = vec![set(of(index(STUDY, tenant).text(uid), owner), record)?];
-    rows.push(Mutation::set(of(index(DAY, tenant).signed(day).text(uid), owner), Bytes::new()));
+/// The day of a study in the index; 0 when it is not known.
+pub(crate) fn day_number(date: &str) -> i64 {
+    let day = NaiveDate::parse_from_str(&date.trim().replace('.', ""), "%Y%m%d").ok();
+    day.map_or(0, |day| i64::from(day.num_days_from_ce()))
+}
+
+/// The keys by which a study is found: its day, and the Patient ID and Accession Number received.
+pub(crate) fn lookup_keys(owner: &EntityId, uid: &str, record: &StudyRecord) -> Vec<Bytes> {
+    let (tenant, day) = (owner.tenant(), day_number(record.attributes.first(tags::STUDY_DATE)));
+    let mut keys = vec![of(index(DAY, tenant).signed(day).text(uid), owner)];
     let found = [
         (FoundBy::Patient, record.attributes.first(tags::PATIENT_ID)),
         (FoundBy::Accession, record.attributes.first(tags::ACCESSION_NUMBER)),
     ];
     for (by, value) in found.into_iter().filter(|(_, value)| !value.is_empty()) {
-        let key = index(FOUND, tenant).unsigned(by.number()).text(value).text(uid);
-        rows.push(Mutation::set(of(key, owner), Bytes::new()));
+        keys.push(of(index(FOUND, tenant).unsigned(by.number()).text(value).text(uid), owner));
     }
-    Ok(rows)
+    keys
+}
+
+/// The rows of a study.
+pub(crate) fn study_rows(
+    owner: &EntityId,
+    uid: &str,
+    record: &StudyRecord,
+) -> Result<Vec<Mutation>, SubmitError> {
+    let keys = lookup_keys(owner, uid, record).into_iter();
+    let lookups = keys.map(|key| Mutation::set(key, Bytes::new()));
+    Ok(lookups.chain([study_row(owner, uid, record)?]).collect())
+}
+
+/// The range of a study's own row, under whichever patient.
+pub(crate) fn study_range(tenant: &TenantId, uid: &str) -> KeyRange {
+    KeyRange::prefix(&index(STUDY, tenant).text(uid).finish())
 }
 
 /// The row of a study whose record changed.
@@ -180,15 +245,18 @@ pub(crate) fn instance_rows(
     at: &Address,
     record: &InstanceRecord,
 ) -> Result<Vec<Mutation>, SubmitError> {
-    let Address { study, series, instance } = at;
+    let [key, by_uid] = instance_keys(owner, at);
+    Ok(vec![set(key, record)?, set(by_uid, &(&at.study, &at.series))?])
+}
+
+/// Clears the rows of an instance that is replaced under another series or patient.
+pub(crate) fn clear_instance(owner: &EntityId, at: &Address) -> [Mutation; 2] {
+    instance_keys(owner, at).map(Mutation::clear)
+}
+
+fn instance_keys(owner: &EntityId, Address { study, series, instance }: &Address) -> [Bytes; 2] {
     let key = index(INSTANCE, owner.tenant()).text(study).text(series).text(instance);
-    let by_uid = index(UID, owner.tenant()).text(instance);
-    let news = news_key(owner, study);
-    Ok(vec![
-        set(of(key, owner), record)?,
-        set(of(by_uid, owner), &(study, series))?,
-        set(news, &record.received_at)?,
-    ])
+    [of(key, owner), of(index(UID, owner.tenant()).text(instance), owner)]
 }
 
 /// Keeps what another object with the same UID replaces.
@@ -201,37 +269,44 @@ pub(crate) fn former_row(
     set(of(key, owner), &(at, record))
 }
 
-fn news_key(owner: &EntityId, study: &str) -> Bytes {
-    of(index(NEWS, owner.tenant()).text(study), owner)
+/// The row that marks a study's counts and ImagingStudy as outdated since a time.
+pub(crate) fn news_row(owner: &EntityId, study: &str, at: i64) -> Result<Mutation, SubmitError> {
+    set(of(index(NEWS, owner.tenant()).text(study), owner), &at)
 }
 
-/// The row that says that something came, to be cleared.
-pub(crate) fn settled(owner: &EntityId, study: &str) -> (KeyRange, Mutation) {
-    let key = news_key(owner, study);
-    (KeyRange::single(&key), Mutation::clear(key))
-}
-
-/// Whether something came that the record of a study does not count.
-pub(crate) async fn has_news(
-    snapshot: &dyn Snapshot,
-    owner: &EntityId,
-    study: &str,
-) -> Result<bool, SubmitError> {
-    Ok(snapshot.get(&news_key(owner, study)).await?.is_some())
-}
-
-/// Studies with news, of an organisation, and when the last came.
-pub(crate) async fn news(
+/// Clears the marks of a study; also returns the range in which a new mark would conflict.
+pub(crate) async fn settle(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
+    study: &str,
+) -> Result<(Vec<KeyRange>, Vec<Mutation>), SubmitError> {
+    let prefix = index(NEWS, tenant).text(study).finish();
+    let marks = all_rows(snapshot, &prefix).await?.into_iter();
+    Ok((vec![KeyRange::prefix(&prefix)], marks.map(|(key, _)| Mutation::clear(key)).collect()))
+}
+
+/// When a study last changed, if its counts are outdated.
+pub(crate) async fn changed_at(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    study: &str,
+) -> Result<Option<i64>, SubmitError> {
+    let marks = all_rows(snapshot, &index(NEWS, tenant).text(study).finish()).await?;
+    marks.first().map(|(_, value)| decode(value)).transpose()
+}
+
+/// Studies of all tenants that are marked as outdated, and since when.
+pub(crate) async fn news(
+    snapshot: &dyn Snapshot,
     studies_max: usize,
 ) -> Result<Vec<(EntityId, String, i64)>, SubmitError> {
-    let prefix = index(NEWS, tenant).finish();
-    let rows = RangeQuery::forward(KeyRange::prefix(&prefix), studies_max).read(snapshot).await?;
+    let rows = RangeQuery::forward(keys::index_range(NEWS), studies_max).read(snapshot).await?;
     let mut found = Vec::with_capacity(rows.len());
     for (key, value) in rows {
-        let (texts, owner) = parse(tenant, key.get(prefix.len()..).unwrap_or_default(), 1)?;
-        found.push((owner, texts.into_iter().next().unwrap_or_default(), decode(&value)?));
+        let (tenant, [study]) = scan::texts(&key)?;
+        let start = index(NEWS, &tenant).finish().len();
+        let (_, owner) = parse(&tenant, key.get(start..).unwrap_or_default(), 1)?;
+        found.push((owner, study, decode(&value)?));
     }
     Ok(found)
 }
@@ -243,8 +318,8 @@ pub(crate) async fn study(
     uid: &str,
 ) -> Result<Option<(EntityId, StudyRecord)>, SubmitError> {
     let prefix = index(STUDY, tenant).text(uid).finish();
-    let rows = snapshot.range(RangeQuery::forward(KeyRange::prefix(&prefix), 1)).await?;
-    let Some((key, value)) = rows.items.first() else { return Ok(None) };
+    let rows = RangeQuery::forward(KeyRange::prefix(&prefix), 1).read(snapshot).await?;
+    let Some((key, value)) = rows.first() else { return Ok(None) };
     let (_, owner) = parse(tenant, key.get(prefix.len()..).unwrap_or_default(), 0)?;
     Ok(Some((owner, decode(value)?)))
 }
@@ -254,27 +329,41 @@ pub(crate) async fn series(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     (study, series): (&str, Option<&str>),
-) -> Result<Vec<(String, SeriesRecord)>, SubmitError> {
+) -> Result<Vec<SeriesRow>, SubmitError> {
     let start = index(SERIES, tenant).text(study).finish();
     let prefix = match series {
         Some(series) => index(SERIES, tenant).text(study).text(series).finish(),
         None => start.clone(),
     };
-    let range = RangeQuery::forward(KeyRange::prefix(&prefix), STUDY_INSTANCES_MAX);
     let mut found = Vec::new();
-    for (key, value) in range.read(snapshot).await? {
-        let (texts, _) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 1)?;
-        found.push((texts.into_iter().next().unwrap_or_default(), decode(&value)?));
+    for (key, value) in all_rows(snapshot, &prefix).await? {
+        let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 1)?;
+        let uid = texts.into_iter().next().unwrap_or_default();
+        found.push(SeriesRow { owner, uid, record: decode(&value)? });
     }
     Ok(found)
 }
 
-/// The objects of a study, of a series, or one.
+/// The instances of a study, of a series, or one, without those that are rejected.
 pub(crate) async fn instances(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
+    uids @ (study, _, instance): (&str, Option<&str>, Option<&str>),
+) -> Result<Vec<InstanceRow>, SubmitError> {
+    let mut found = stored_instances(snapshot, tenant, uids).await?;
+    if !found.is_empty() {
+        let rejected = rejections(snapshot, tenant, (study, instance)).await?;
+        found.retain(|row| !rejected.get(&row.at.instance).is_some_and(|it| it.1.reason.hides()));
+    }
+    Ok(found)
+}
+
+/// The same, rejected or not.
+pub(crate) async fn stored_instances(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
     (study, series, instance): (&str, Option<&str>, Option<&str>),
-) -> Result<Vec<(Address, InstanceRecord)>, SubmitError> {
+) -> Result<Vec<InstanceRow>, SubmitError> {
     let mut prefix = index(INSTANCE, tenant).text(study);
     let start = index(INSTANCE, tenant).finish();
     if let Some(series) = series {
@@ -283,32 +372,47 @@ pub(crate) async fn instances(
             prefix = prefix.text(instance);
         }
     }
-    let range = KeyRange::prefix(&prefix.finish());
-    let rows = RangeQuery::forward(range, STUDY_INSTANCES_MAX).read(snapshot).await?;
-    let mut found = Vec::with_capacity(rows.len());
-    for (key, value) in rows {
-        let (texts, _) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 3)?;
+    let mut found = Vec::new();
+    for (key, value) in all_rows(snapshot, &prefix.finish()).await? {
+        let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 3)?;
         let mut texts = texts.into_iter();
         let mut next = || texts.next().unwrap_or_default();
         let at = Address { study: next(), series: next(), instance: next() };
         if instance.is_none_or(|instance| instance == at.instance) {
-            found.push((at, decode(&value)?));
+            found.push(InstanceRow { owner, at, record: decode(&value)? });
         }
     }
     Ok(found)
 }
 
-/// Where an object is that is known by its own UID only.
-pub(crate) async fn address(
+/// The instance with the UID of `at` in its study, rejected or not, in whichever series.
+pub(crate) async fn instance_in_study(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    at: &Address,
+) -> Result<Option<InstanceRow>, SubmitError> {
+    if let Some(row) = stored_instances(snapshot, tenant, at.uids()).await?.pop() {
+        return Ok(Some(row));
+    }
+    let elsewhere = addresses(snapshot, tenant, &at.instance).await?;
+    match elsewhere.iter().find(|other| other.study == at.study) {
+        Some(other) => Ok(stored_instances(snapshot, tenant, other.uids()).await?.pop()),
+        None => Ok(None),
+    }
+}
+
+/// Where the instances with a UID are: one for each patient who has such an instance.
+pub(crate) async fn addresses(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     instance: &str,
-) -> Result<Option<Address>, SubmitError> {
-    let prefix = index(UID, tenant).text(instance).finish();
-    let rows = snapshot.range(RangeQuery::forward(KeyRange::prefix(&prefix), 1)).await?;
-    let Some((_, value)) = rows.items.first() else { return Ok(None) };
-    let (study, series) = decode(value)?;
-    Ok(Some(Address { study, series, instance: instance.to_owned() }))
+) -> Result<Vec<Address>, SubmitError> {
+    let rows = all_rows(snapshot, &index(UID, tenant).text(instance).finish()).await?;
+    let addresses = rows.iter().map(|(_, value)| {
+        let (study, series) = decode(value)?;
+        Ok(Address { study, series, instance: instance.to_owned() })
+    });
+    addresses.collect()
 }
 
 /// Studies that have a value of an attribute.

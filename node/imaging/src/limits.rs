@@ -12,6 +12,25 @@ pub const STUDIES_LOOKED_AT_MAX: usize = 100_000;
 pub const MATCHES_MAX: usize = 20_000;
 /// Instances of one study.
 pub const STUDY_INSTANCES_MAX: usize = 200_000;
+/// Rows of one range of the index that are read at once. Concurrent senders can exceed
+/// [`STUDY_INSTANCES_MAX`] before the count of a study is updated.
+pub const INDEX_ROWS_MAX: usize = 2 * STUDY_INSTANCES_MAX;
+/// Rows with attributes that are read or moved in one transaction.
+pub const ROWS_PER_TRANSACTION_MAX: usize = 100;
+/// Rejections that are written in one transaction.
+pub const REJECTIONS_PER_TRANSACTION_MAX: usize = 2_000;
+/// Studies or selections that a long request reads before it takes a new snapshot.
+pub const READS_PER_SNAPSHOT_MAX: usize = 100;
+/// Attempts of an update that conflicts with concurrent ones.
+pub const CONFLICT_RETRIES_MAX: usize = 8;
+/// Records that were merged into one patient, directly or not.
+pub const MERGED_RECORDS_MAX: usize = 1_000;
+/// Bytes at the start of a file in which its transfer syntax is expected.
+pub const FILE_META_BYTES: usize = 1_024;
+/// Bytes of a file that are in memory while it is verified.
+pub const VERIFIED_AT_ONCE_BYTES: usize = 128 * SEALED_PIECE_BYTES;
+/// Files that a backup or a restore copies concurrently.
+pub const FILES_COPIED_AT_ONCE_MAX: usize = 4;
 /// Quiet milliseconds after which a study that grew is told as ImagingStudy.
 pub const QUIET_MS: u64 = 1_000;
 /// Milliseconds after which it is told though it still grows.
@@ -37,6 +56,8 @@ pub const PDU_BYTES_SENT_MAX: usize = 128 * 1024;
 pub const COMMAND_BYTES_MAX: usize = 64 * 1024;
 /// Bytes of a data set that is no object: a question, or a list of objects.
 pub const IDENTIFIER_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Elements and items of such a data set.
+pub const IDENTIFIER_ELEMENTS_MAX: usize = 4 * COMMITTED_MAX;
 /// Kilobytes of objects that are on their way into the node, of all associations.
 pub const ARRIVING_KILOBYTES_MAX: usize = 2 * 1024 * 1024;
 /// Seconds that an association may be silent.

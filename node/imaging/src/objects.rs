@@ -20,6 +20,14 @@ pub use folder::Folder;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectName(pub [u8; 32]);
 
+impl ObjectName {
+    /// The name of a file; `None` for any other, such as a temporary one.
+    fn parse(text: &str) -> Option<Self> {
+        let mut name = [0; 32];
+        hex::decode_to_slice(text, &mut name).ok().map(|()| Self(name))
+    }
+}
+
 impl std::fmt::Debug for ObjectName {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(&hex::encode(self.0))
@@ -60,7 +68,8 @@ pub type ObjectFuture<'a, T> = BoxFuture<'a, Result<T, ObjectError>>;
 
 /// A place for objects.
 pub trait Objects: Send + Sync + 'static {
-    /// Keeps an object; it is durable when this ends. A repeat changes nothing.
+    /// Keeps an object; it is durable when this ends. It replaces one with the same name, which
+    /// differs only if it is corrupt.
     fn put(&self, name: ObjectName, bytes: Bytes) -> ObjectFuture<'_, ()>;
 
     /// A range of an object; less where it is shorter.
@@ -68,4 +77,9 @@ pub trait Objects: Send + Sync + 'static {
 
     /// Removes an object. One that is not there is fine.
     fn delete(&self, name: ObjectName) -> ObjectFuture<'_, ()>;
+
+    /// The names of all objects that are completely written.
+    fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {
+        Box::pin(async { Err(ObjectError::Failed("this location cannot be listed".to_owned())) })
+    }
 }

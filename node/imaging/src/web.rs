@@ -6,6 +6,7 @@
 //! | `store` | STOW-RS: takes objects |
 //! | `search` | QIDO-RS: finds studies, series and objects |
 //! | `retrieve`, `frames`, `pictures` | WADO-RS: objects, what is said in them, pixels, previews |
+//! | `reject` | DELETE, and listing and restoring what was deleted or rejected |
 //! | `by_uri` | WADO-URI: the older form of the same |
 //! | `accept`, `multipart`, `answer` | what clients want, and the form that they get it in |
 //! | `files`, `turns` | files that are kept open, and work on their pixels |
@@ -20,6 +21,7 @@ pub mod limits;
 mod looks;
 mod multipart;
 mod pictures;
+mod reject;
 mod retrieve;
 mod search;
 mod store;
@@ -29,7 +31,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
 use files::OpenFiles;
 use limits::{BUDGET_UNIT_BYTES, STORED_BYTES_IN_FLIGHT_MAX};
 use looks::OpenStudies;
@@ -80,12 +82,12 @@ fn routes(web: Web) -> Router {
         .route("/dicom-web/studies", get(search::studies).post(store::store))
         .route("/dicom-web/series", get(search::series))
         .route("/dicom-web/instances", get(search::instances))
-        .route(STUDY, get(retrieve::objects).post(store::store))
+        .route(STUDY, get(retrieve::objects).post(store::store).delete(reject::delete))
         .route(&within(STUDY, "series"), get(search::series))
         .route(&within(STUDY, "instances"), get(search::instances))
         .route(&within(SERIES, "instances"), get(search::instances))
-        .route(SERIES, get(retrieve::objects))
-        .route(INSTANCE, get(retrieve::objects))
+        .route(SERIES, get(retrieve::objects).delete(reject::delete))
+        .route(INSTANCE, get(retrieve::objects).delete(reject::delete))
         .route(&within(INSTANCE, "frames/{frames}"), get(frames::frames))
         .route(&within(INSTANCE, "frames/{frames}/rendered"), get(pictures::rendered))
         .route(&within(INSTANCE, "frames/{frames}/thumbnail"), get(pictures::thumbnail))
@@ -95,6 +97,8 @@ fn routes(web: Web) -> Router {
     for place in [STUDY, SERIES, INSTANCE] {
         router = router
             .route(&within(place, "metadata"), get(retrieve::metadata))
+            .route(&within(place, "rejected"), get(reject::rejected))
+            .route(&within(place, "restore"), post(reject::restore))
             .route(&within(place, "thumbnail"), get(pictures::thumbnail));
     }
     router.method_not_allowed_fallback(unknown_method).with_state(Arc::new(web))

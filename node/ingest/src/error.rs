@@ -123,6 +123,8 @@ impl ApiError {
                 | ErrorCode::FileMissing
                 | ErrorCode::FilePerson
                 | ErrorCode::FileKind
+                | ErrorCode::FileNotProduction
+                | ErrorCode::DicomRejected
         )
     }
 

@@ -31,8 +31,8 @@ use crate::error::ApiError;
 use crate::gateway::Gateway;
 
 pub(crate) use answers::x12_answers;
-pub(crate) use images::Keeper;
-pub use images::KeepsImages;
+pub(crate) use images::{Keeper, images_follow_patient};
+pub use images::{KeepsImages, images_follow};
 pub(crate) use known::STATED_AT;
 pub(crate) use take::{PATH, rehearse, replay};
 pub use take::{take, take_parts};

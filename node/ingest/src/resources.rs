@@ -74,6 +74,49 @@ pub fn store(
     async move { bundle::process(&exchange).await.map(drop) }.boxed()
 }
 
+/// The entity that owns a resource, deleted or not. No access check, no audit record.
+///
+/// # Errors
+/// When the store cannot be read.
+pub async fn owner(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    (resource_type, id): (&str, &str),
+) -> Result<Option<EntityId>, ApiError> {
+    let owner = index::owner(snapshot, &gateway.tenant, resource_type, id).await?;
+    Ok(owner.map(|owner| owner.entity))
+}
+
+/// The latest version of a resource that is no deletion. No access check, no audit record.
+///
+/// # Errors
+/// When the store cannot be read.
+pub async fn latest_content(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    (resource_type, id): (&str, &str),
+) -> Result<Option<Value>, ApiError> {
+    let Some(owner) = owner(gateway, snapshot, (resource_type, id)).await? else { return Ok(None) };
+    let mut version = None;
+    while let Some(found) = query::resource(snapshot, &owner, resource_type, id, version).await? {
+        let content = stored::shown(&found, &owner)?;
+        if content.is_some() || found.meta.version <= 1 {
+            return Ok(content);
+        }
+        version = Some(found.meta.version - 1);
+    }
+    Ok(None)
+}
+
+/// A test whether two names denote one assigning authority, by the aliases registered now.
+///
+/// # Errors
+/// When the store cannot be read.
+pub async fn same_authority(gateway: &Gateway) -> Result<schema_dicom::SameAuthority, ApiError> {
+    let known = gateway.registry.current(gateway).await?;
+    Ok(std::sync::Arc::new(move |one: &str, other: &str| known.authorities.are_same(one, other)))
+}
+
 /// The same for a resource of which only type and id are known, whoever keeps it.
 ///
 /// # Errors

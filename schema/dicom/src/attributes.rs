@@ -137,6 +137,23 @@ impl Attributes {
     }
 }
 
+/// What an element or an item counts against the budget, apart from its text.
+const OVERHEAD_BYTES: usize = 8;
+
+/// Whether an attribute identifies the patient or the instance, or titles a rejection note.
+fn is_identifying(tag: Tag) -> bool {
+    (tags::PATIENT_NAME..=tags::PATIENT_SEX).contains(&tag)
+        || [
+            tags::OTHER_PATIENT_I_DS_SEQUENCE,
+            tags::SOP_CLASS_UID,
+            tags::SOP_INSTANCE_UID,
+            tags::STUDY_INSTANCE_UID,
+            tags::SERIES_INSTANCE_UID,
+            tags::CONCEPT_NAME_CODE_SEQUENCE,
+        ]
+        .contains(&tag)
+}
+
 struct Reading {
     charsets: Charsets,
     bytes_left: usize,
@@ -163,21 +180,38 @@ impl Reading {
             if !is_wanted(element.tag) {
                 continue;
             }
-            let value = self.value(&element, depth);
+            let value = if depth == 0 && is_identifying(element.tag) {
+                self.with_own_budget(&element)
+            } else {
+                self.value(&element, depth)
+            };
             read.0.extend(value.map(|value| ((element.tag.0, element.tag.1), value)));
         }
         self.charsets = before;
         read
     }
 
+    /// Reads a value that no earlier attribute may crowd out.
+    fn with_own_budget(&mut self, element: &Element<'_>) -> Option<AttributeValue> {
+        let own = self.value_bytes_max.saturating_mul(2);
+        let shared = std::mem::replace(&mut self.bytes_left, own);
+        let value = self.value(element, 0);
+        self.bytes_left = shared;
+        value
+    }
+
     fn value(&mut self, element: &Element<'_>, depth: usize) -> Option<AttributeValue> {
+        self.bytes_left = self.bytes_left.checked_sub(OVERHEAD_BYTES)?;
         let is_known_sequence = element.vr == VR::UN && crate::vr_of(element.tag) == VR::SQ;
         if element.vr == VR::SQ || is_known_sequence {
             if depth >= KEPT_DEPTH_MAX {
                 return None;
             }
             let items = element.items().take(self.items_max);
-            let items = items.map(|item| self.attributes(item, &|tag| tag.1 != 0, depth + 1));
+            let items = items.map_while(|item| {
+                self.bytes_left = self.bytes_left.checked_sub(OVERHEAD_BYTES)?;
+                Some(self.attributes(item, &|tag| tag.1 != 0, depth + 1))
+            });
             return Some(AttributeValue::Items(items.collect()));
         }
         if element.value.len() > self.value_bytes_max {

@@ -9,8 +9,8 @@ use crate::vr_of;
 
 /// What Medulla calls itself in files and on connections.
 pub const IMPLEMENTATION_UID: &str = "2.25.134178251906437250162403748310946752113";
-const IMPLEMENTATION_NAME: &str = "MEDULLA";
-const UTF_8: &str = "ISO_IR 192";
+pub(crate) const IMPLEMENTATION_NAME: &str = "MEDULLA";
+pub(crate) const UTF_8: &str = "ISO_IR 192";
 
 /// A data set. Texts are UTF-8, and it says so where that matters. Both encodings are little
 /// endian.
@@ -27,7 +27,7 @@ pub fn encode_data_set(attributes: &Attributes, is_explicit: bool) -> Vec<u8> {
     bytes
 }
 
-fn is_ascii(attributes: &Attributes) -> bool {
+pub(crate) fn is_ascii(attributes: &Attributes) -> bool {
     attributes.iter().all(|(_, value)| match value {
         AttributeValue::Text(text) => text.is_ascii(),
         AttributeValue::Items(items) => items.iter().all(is_ascii),

@@ -11,7 +11,7 @@ use schema_drafts::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::elements::{Elements, Encoding};
-use crate::limits::INFLATED_BYTES_MAX;
+use crate::limits::{INFLATED_BYTES_MAX, INFLATED_BYTES_MIN, INFLATION_RATIO_MAX};
 
 /// Names of encodings (transfer syntaxes).
 pub mod syntaxes {
@@ -47,6 +47,8 @@ pub struct DicomFile<'a> {
     /// Whether the file had its head.
     pub has_head: bool,
     data_set: Cow<'a, [u8]>,
+    /// Whether `data_set` is all of it: false if inflation stopped at a limit or an error.
+    is_complete: bool,
 }
 
 impl std::fmt::Debug for DicomFile<'_> {
@@ -62,6 +64,19 @@ impl<'a> DicomFile<'a> {
     /// # Errors
     /// `MED-FILE-002` when it is no DICOM.
     pub fn open(bytes: &'a [u8]) -> Result<Self, Refusal> {
+        Self::open_within(bytes, INFLATED_BYTES_MAX)
+    }
+
+    /// Like [`DicomFile::open`] for a file that is being received: a deflated data set is inflated
+    /// only as far as its size justifies.
+    ///
+    /// # Errors
+    /// As [`DicomFile::open`].
+    pub fn open_received(bytes: &'a [u8]) -> Result<Self, Refusal> {
+        Self::open_within(bytes, received_limit(bytes))
+    }
+
+    fn open_within(bytes: &'a [u8], inflated_max: u64) -> Result<Self, Refusal> {
         let unreadable = || Refusal::new(ErrorCode::FileUnreadable, "", "this is no DICOM file");
         let begins_at = |at: usize| bytes.get(at..).is_some_and(|rest| rest.starts_with(MARK));
         let start = if begins_at(PREAMBLE_BYTES) {
@@ -88,20 +103,22 @@ impl<'a> DicomFile<'a> {
         let data_set_at = bytes.len() - rest.len();
         let has_head = data_set_at > start;
         let (syntax, encoding) = encoding(rest, syntax);
-        let data_set = if syntax == syntaxes::DEFLATED && !looks_plain(rest) {
-            let mut inflated = Vec::new();
-            // What cannot be unpacked is as if it were cut.
-            drop(DeflateDecoder::new(rest).take(INFLATED_BYTES_MAX).read_to_end(&mut inflated));
-            Cow::Owned(inflated)
-        } else {
-            Cow::Borrowed(rest)
-        };
+        let (data_set, is_complete) = inflate(rest, &syntax, inflated_max);
         let first = Elements::new(&data_set, encoding).next();
         let is_readable = first.is_some_and(|one| FIRST_GROUPS.contains(&one.tag.0) || has_head);
         if !is_readable && (start == 0 || data_set.is_empty()) {
             return Err(unreadable());
         }
-        Ok(Self { syntax, encoding, sop_class, sop_instance, data_set_at, has_head, data_set })
+        Ok(Self {
+            syntax,
+            encoding,
+            sop_class,
+            sop_instance,
+            data_set_at,
+            has_head,
+            data_set,
+            is_complete,
+        })
     }
 
     /// A data set as it came over a connection.
@@ -109,23 +126,29 @@ impl<'a> DicomFile<'a> {
     pub fn of_data_set(bytes: &'a [u8], syntax: &str) -> Self {
         let (syntax, encoding) = encoding(bytes, syntax.to_owned());
         let (sop_class, sop_instance) = Default::default();
-        let data_set = Cow::Borrowed(bytes);
-        let data_set_at = 0;
-        let mut file = Self {
+        let (data_set, is_complete) = inflate(bytes, &syntax, received_limit(bytes));
+        let (data_set_at, has_head) = (0, false);
+        Self {
             syntax,
             encoding,
             sop_class,
             sop_instance,
             data_set_at,
-            has_head: false,
+            has_head,
             data_set,
-        };
-        if file.syntax == syntaxes::DEFLATED && !looks_plain(bytes) {
-            let mut inflated = Vec::new();
-            drop(DeflateDecoder::new(bytes).take(INFLATED_BYTES_MAX).read_to_end(&mut inflated));
-            file.data_set = Cow::Owned(inflated);
+            is_complete,
         }
-        file
+    }
+
+    /// Whether [`DicomFile::elements`] covers the whole data set. False for a deflated one that is
+    /// corrupt or larger than the inflation limit.
+    #[must_use]
+    pub const fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    pub(crate) const fn is_inflated(&self) -> bool {
+        matches!(self.data_set, Cow::Owned(_))
     }
 
     /// The elements of the data set. Of a deflated one only the beginning is unpacked.
@@ -137,10 +160,25 @@ impl<'a> DicomFile<'a> {
     /// Where the data set ends too early: within this element.
     #[must_use]
     pub fn cut_in(&self) -> Option<Tag> {
-        let is_whole = matches!(self.data_set, Cow::Borrowed(_));
-        let last = self.elements().last().filter(|last| last.is_cut && is_whole);
+        let last = self.elements().last().filter(|last| last.is_cut && self.is_complete);
         last.map(|last| last.tag)
     }
+}
+
+fn received_limit(bytes: &[u8]) -> u64 {
+    let justified = (bytes.len() as u64).saturating_mul(INFLATION_RATIO_MAX);
+    justified.clamp(INFLATED_BYTES_MIN, INFLATED_BYTES_MAX)
+}
+
+/// The data set, inflated if necessary, and whether that is all of it.
+fn inflate<'a>(bytes: &'a [u8], syntax: &str, bytes_max: u64) -> (Cow<'a, [u8]>, bool) {
+    if syntax != syntaxes::DEFLATED || looks_plain(bytes) {
+        return (Cow::Borrowed(bytes), true);
+    }
+    let mut inflated = Vec::new();
+    let read = DeflateDecoder::new(bytes).take(bytes_max).read_to_end(&mut inflated);
+    let is_complete = read.is_ok_and(|read| (read as u64) < bytes_max);
+    (Cow::Owned(inflated), is_complete)
 }
 
 /// A UID as it is written in elements.

@@ -8,7 +8,7 @@ use dicom_core::Tag;
 use crate::elements::{Element, Elements};
 
 pub use read::{BulkData, JsonProblem, from_json};
-pub use write::{BulkPlace, to_json};
+pub use write::{BulkPlace, to_json, to_json_text};
 
 /// The element at a path: tags and numbers of items, for example `00081140/0/00081155`.
 #[must_use]

@@ -16,9 +16,10 @@ use crate::study::{SeriesContent, StudyContent, imaging_study};
 /// # Errors
 /// When it is no DICOM, names no study, series or object, or is a directory of files.
 pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
-    let file = DicomFile::open(bytes)?;
+    let file = DicomFile::open_received(bytes)?;
     let mut all = Attributes::read(file.elements(), |tag| attribute_level(tag).is_some());
     check(&file, &mut all)?;
+    check_is_of_patient(&file)?;
     let of = |levels: &[Level]| {
         all.only(|tag| attribute_level(tag).is_some_and(|level| levels.contains(&level)))
     };
@@ -47,6 +48,7 @@ pub(crate) fn check(file: &DicomFile<'_>, attributes: &mut Attributes) -> Result
         let reason = "this is a directory of files: send the files";
         return Err(Refusal::new(ErrorCode::FileKind, "", reason));
     }
+    check_header_is_read(file)?;
     let of_head =
         [(tags::SOP_CLASS_UID, &file.sop_class), (tags::SOP_INSTANCE_UID, &file.sop_instance)];
     for (tag, uid) in of_head {
@@ -65,11 +67,42 @@ pub(crate) fn check(file: &DicomFile<'_>, attributes: &mut Attributes) -> Result
         if uid.is_empty() {
             return Err(Refusal::new(ErrorCode::FileMissing, place(tag), "there is no UID"));
         }
-        if uid.len() > 64 || !uid.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
+        if !is_uid(uid) {
             return Err(Refusal::new(ErrorCode::FileValue, place(tag), "this is no UID"));
         }
     }
     Ok(())
+}
+
+pub(crate) fn is_uid(text: &str) -> bool {
+    (1..=64).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
+}
+
+/// Rejects a deflated data set whose indexed attributes cannot all be read.
+fn check_header_is_read(file: &DicomFile<'_>) -> Result<(), Refusal> {
+    if file.is_complete() || file.elements().any(|one| one.tag >= tags::CONTENT_SEQUENCE) {
+        return Ok(());
+    }
+    let reason = "the deflated data set is corrupt, or its header is too large to inflate: send it \
+                  in another transfer syntax";
+    Err(Refusal::new(ErrorCode::FileUnreadable, "", reason))
+}
+
+/// Rejects phantom, quality control and service images. Quality Control Image `BOTH` shows a
+/// patient together with a phantom, and Content Qualification `RESEARCH` a real person.
+pub(crate) fn check_is_of_patient(file: &DicomFile<'_>) -> Result<(), Refusal> {
+    const MARKS: [(Tag, &str); 3] = [
+        (tags::QUALITY_CONTROL_SUBJECT, "YES"),
+        (tags::CONTENT_QUALIFICATION, "SERVICE"),
+        (tags::QUALITY_CONTROL_IMAGE, "YES"),
+    ];
+    let mark = file.elements().find_map(|one| {
+        let mark = MARKS.iter().find(|(tag, _)| *tag == one.tag)?;
+        crate::file::uid(one.value).eq_ignore_ascii_case(mark.1).then_some(mark)
+    });
+    let Some((tag, value)) = mark else { return Ok(()) };
+    let reason = format!("the value {value} marks a phantom or test image, not a patient's");
+    Err(Refusal::new(ErrorCode::FileNotProduction, place(*tag), reason))
 }
 
 /// The place of an attribute, as people of the field write it.

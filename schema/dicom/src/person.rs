@@ -1,10 +1,13 @@
 //! The person of a data set as a Patient.
 
+use std::collections::BTreeSet;
+
 use dicom_dictionary_std::tags;
-use schema_drafts::{Moment, Reading, identifier, json_without_gaps, oid_system};
+use schema_drafts::{Moment, Reading, coding, identifier, json_without_gaps, oid_system};
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
+use crate::study::IDENTIFIER_TYPES;
 
 /// How a name is written, by the group that it stands in (PS3.5 6.2.1.1).
 const REPRESENTATIONS: [&str; 3] = ["ABC", "IDE", "SYL"];
@@ -38,15 +41,31 @@ pub(crate) fn own_number(attributes: &Attributes, issuer: &str) -> (String, Stri
 }
 
 fn identifiers(attributes: &Attributes, issuer: &str) -> Vec<Value> {
-    let mut numbers = vec![own_number(attributes, issuer)];
     let others = attributes.items(tags::OTHER_PATIENT_I_DS_SEQUENCE).iter();
-    let others =
-        others.map(|item| (issuer_of(item), item.first(tags::PATIENT_ID).trim().to_owned()));
-    // Without an issuer it may be anybody's number.
-    numbers.extend(others.filter(|(system, _)| !system.is_empty()));
-    numbers.retain(|(_, value)| !value.is_empty());
-    numbers.dedup();
-    numbers.iter().map(|(system, value)| identifier(system, value)).collect()
+    // A number without an issuer could be any patient's, so only the Patient ID may lack one. This
+    // also rules out the retired Other Patient IDs (0010,1000), which cannot name an issuer.
+    let others = others.map(|item| (own_number(item, ""), item));
+    let others: Vec<_> = others.filter(|((system, _), _)| !system.is_empty()).collect();
+    let (mut system, value) = own_number(attributes, issuer);
+    if issuer_of(attributes).is_empty()
+        && let Some(((named, _), _)) = others.iter().find(|((_, other), _)| *other == value)
+    {
+        system.clone_from(named);
+    }
+    let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+    for ((system, value), item) in [((system, value), attributes)].into_iter().chain(others) {
+        let mut one = identifier(&system, &value);
+        if value.is_empty() || !seen.insert((system, value)) {
+            continue;
+        }
+        let qualifiers = item.items(tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE).first();
+        let kind = qualifiers.map_or("", |one| one.first(tags::IDENTIFIER_TYPE_CODE));
+        if !kind.is_empty() {
+            one["type"] = json!({ "coding": [coding(IDENTIFIER_TYPES, kind, "")] });
+        }
+        found.push(one);
+    }
+    found
 }
 
 /// The system of a number: by its universal name, else by the local one.
@@ -57,6 +76,9 @@ fn issuer_of(attributes: &Attributes) -> String {
         match qualifiers.first(tags::UNIVERSAL_ENTITY_ID_TYPE).trim() {
             "ISO" if !id.is_empty() => return oid_system(id),
             "URI" | "URL" if !id.is_empty() => return id.to_owned(),
+            _ if !id.is_empty() && attributes.first(tags::ISSUER_OF_PATIENT_ID).is_empty() => {
+                return id.split_whitespace().collect::<Vec<_>>().join("_");
+            }
             _ => {}
         }
     }

@@ -25,7 +25,8 @@ pub fn recode(file: &DicomFile<'_>, syntax: &str) -> Option<Vec<u8>> {
         syntaxes::EXPLICIT_LITTLE => Encoding::EXPLICIT,
         _ => return None,
     };
-    if !is_plain(&file.syntax) {
+    let is_inflated = file.syntax == syntaxes::DEFLATED && file.is_complete();
+    if !is_plain(&file.syntax) && !is_inflated {
         return None;
     }
     let mut bytes = Vec::new();
@@ -33,16 +34,30 @@ pub fn recode(file: &DicomFile<'_>, syntax: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-fn items(
+/// Whether two files have the same data set: byte for byte, or value for value where both are
+/// uncompressed. Compressed pixel data are never taken to equal others.
+#[must_use]
+pub fn is_same_content<'a>(one: &DicomFile<'a>, other: &DicomFile<'a>) -> bool {
+    if !one.is_complete() || !other.is_complete() {
+        return false;
+    }
+    if one.syntax == other.syntax {
+        return one.elements().rest() == other.elements().rest();
+    }
+    let implicit = |file| recode(file, syntaxes::IMPLICIT_LITTLE);
+    implicit(one).is_some_and(|one| Some(one) == implicit(other))
+}
+
+pub(crate) fn items(
     bytes: &mut Vec<u8>,
-    elements: Elements<'_>,
+    mut elements: Elements<'_>,
     (to, depth): (Encoding, usize),
 ) -> Option<()> {
     // Half of the depth that is followed: this calls itself.
     if depth > DEPTH_MAX / 2 {
         return None;
     }
-    for element in elements {
+    for element in elements.by_ref() {
         if element.is_cut {
             return None;
         }
@@ -69,7 +84,8 @@ fn items(
         }
         put(bytes, (element.tag, element.vr), &value, to);
     }
-    Some(())
+    // Bytes that are neither elements nor padding would be lost.
+    elements.rest().iter().all(|byte| *byte == 0).then_some(())
 }
 
 /// Bytes of one number of a value; 1: it is none.

@@ -10,7 +10,7 @@ use crate::person::display;
 
 const DICOM: &str = "http://dicom.nema.org/resources/ontology/DCM";
 const SNOMED: &str = "http://snomed.info/sct";
-const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";
+pub(crate) const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";
 /// What a series is of whose modality is not stated: other.
 const OTHER: &str = "OT";
 
@@ -104,7 +104,8 @@ pub(crate) fn scheme_of(system: &str) -> Option<&'static str> {
 }
 
 /// The ImagingStudy of a study about a patient.
-pub(crate) fn imaging_study(study: &StudyContent, reading: &Reading<'_>, subject: &str) -> Value {
+#[must_use]
+pub fn imaging_study(study: &StudyContent, reading: &Reading<'_>, subject: &str) -> Value {
     let attributes = &study.attributes;
     let total = study.series.iter().map(|series| series.instance_count).sum::<usize>();
     let are_named = total <= NAMED_INSTANCES_MAX;

@@ -34,6 +34,9 @@ impl ImageStudy {
         let text = |place: &str| {
             resource.pointer(place).and_then(Value::as_str).unwrap_or_default().to_owned()
         };
+        if text("/status") == "entered-in-error" {
+            return None;
+        }
         let identifiers = resource.get("identifier").and_then(Value::as_array)?.iter();
         let uid =
             identifiers.filter_map(|one| one.get("value")?.as_str()?.strip_prefix("urn:oid:"));

@@ -1,25 +1,28 @@
 //! Who may do what with images, and the record of it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use actors_patient::{Patient, Withheld};
-use actors_runtime::load;
 use actors_store::Snapshot;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::{Caller, Origin};
 use schema_types::audit::{AuditAction, AuditOutcome};
-use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
 
 use super::Archive;
+use super::filing::{CurrentPatient, FiledStudy};
 
-/// Whose images somebody may see: asked once for each patient of a question.
+/// A patient whose images the caller may see, and the labels that hide some of them.
+type Visible = (Arc<CurrentPatient>, Withheld);
+
+/// The patients of one request: each is loaded and authorised once.
 pub(super) struct Sight<'a> {
     archive: &'a Archive,
     caller: &'a Caller,
     operation: &'static str,
-    known: BTreeMap<EntityId, Option<Withheld>>,
+    known: BTreeMap<EntityId, Option<Visible>>,
 }
 
 impl<'a> Sight<'a> {
@@ -27,23 +30,42 @@ impl<'a> Sight<'a> {
         Self { archive, caller, operation, known: BTreeMap::new() }
     }
 
-    /// Whether the caller may see a study of a patient.
-    pub(super) async fn shows(
+    /// The current patient of a study; `None` if the caller may not see the study.
+    pub(super) async fn patient(
         &mut self,
         snapshot: &dyn Snapshot,
-        (patient, study): (&EntityId, &str),
-    ) -> Result<bool, ApiError> {
-        if !self.known.contains_key(patient) {
-            let runtime = &self.archive.gateway.runtime;
-            let state = load::load::<Patient>(snapshot, patient).await?.state;
-            let asking = self.caller.asking();
-            let may = runtime.may_read::<Patient>(asking, (patient, &state), self.operation);
-            let labels = runtime.withheld_labels::<Patient>(asking, (patient, &state));
-            self.known.insert(patient.clone(), may.then(|| Withheld::of(&state, &labels)));
+        study: &FiledStudy,
+    ) -> Result<Option<Arc<CurrentPatient>>, ApiError> {
+        if study.row_owner != study.patient {
+            // The ImagingStudy was moved by a plain FHIR update.
+            self.archive.note_change(&study.uid);
         }
-        let withheld = self.known.get(patient).and_then(Option::as_ref);
-        let key = ResourceKey { resource_type: "ImagingStudy".to_owned(), id: study.to_owned() };
-        Ok(withheld.is_some_and(|withheld| !withheld.hides(&key)))
+        if !self.known.contains_key(&study.patient) {
+            let visible = self.load(snapshot, &study.patient).await?;
+            self.known.insert(study.patient.clone(), visible);
+        }
+        let visible = self.known.get(&study.patient).and_then(Option::as_ref);
+        let visible = visible.filter(|(_, withheld)| !withheld.hides(&study.resource_key()));
+        Ok(visible.map(|(current, _)| Arc::clone(current)))
+    }
+
+    /// After a merge both records must allow it, since the images then show the survivor's name.
+    async fn load(
+        &self,
+        snapshot: &dyn Snapshot,
+        patient: &EntityId,
+    ) -> Result<Option<Visible>, ApiError> {
+        let (runtime, asking) = (&self.archive.gateway.runtime, self.caller.asking());
+        let current = self.archive.current_patient(snapshot, patient).await?;
+        let own = runtime.known_state::<Patient>(snapshot, patient).await?;
+        let survivor = runtime.known_state::<Patient>(snapshot, &current.entity).await?;
+        let records = [(patient, &own.state), (&current.entity, &survivor.state)];
+        if !records.into_iter().all(|one| runtime.may_read::<Patient>(asking, one, self.operation))
+        {
+            return Ok(None);
+        }
+        let labels = runtime.withheld_labels::<Patient>(asking, (patient, &own.state));
+        Ok(Some((current, Withheld::of(&own.state, &labels))))
     }
 }
 
@@ -88,8 +110,12 @@ impl Archive {
         operation: &'static str,
     ) -> Result<(), ApiError> {
         let what = (AuditAction::Read, operation, AuditOutcome::Done);
-        if let [patient] = patients {
-            return self.audit(caller, patient.clone(), what).await;
+        // A study that is open in a viewer is one access, also where two records were merged.
+        if patients.len() == 1 || (caller.view.is_some() && !patients.is_empty()) {
+            for patient in patients {
+                self.audit(caller, patient.clone(), what).await?;
+            }
+            return Ok(());
         }
         let place = self.gateway.directory("ImagingStudy");
         let draft = self.gateway.draft(caller, &self.question(), place, what);

@@ -2,20 +2,24 @@
 
 use std::collections::BTreeSet;
 
+use actors_patient::Patient;
+use actors_runtime::query::identified;
 use actors_store::Snapshot;
 use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Caller;
+use node_ingest::resources;
 use schema_dicom::{Attributes, Level, Query};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::EntityId;
+use schema_types::ids::{EntityId, EntityKind};
 
 use super::access::Sight;
-use super::put::day_number;
+use super::filing::{IMAGING_STUDY, study_uid};
+use super::summary::StudySummary;
 use super::{Archive, summarize};
-use crate::index::{self, FoundBy, StudyRecord};
-use crate::limits::{MATCHES_MAX, STUDIES_LOOKED_AT_MAX};
+use crate::index::{self, FoundBy, day_number};
+use crate::limits::{MATCHES_MAX, READS_PER_SNAPSHOT_MAX, STUDIES_LOOKED_AT_MAX};
 
 /// A part of all matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,85 +85,98 @@ impl Archive {
         query: &Query,
         page: Page,
     ) -> Result<Found, ApiError> {
+        Ok(self.find_with_patients(caller, query, page).await?.0)
+    }
+
+    /// The same, with the surviving records of the patients in the result.
+    pub(crate) async fn find_with_patients(
+        &self,
+        caller: &Caller,
+        query: &Query,
+        page: Page,
+    ) -> Result<(Found, BTreeSet<EntityId>), ApiError> {
         const OPERATION: &str = "dicom-find";
         self.check(caller, (AuditAction::Read, OPERATION)).await?;
         let mut snapshot = self.gateway.runtime.snapshot().await?;
         let studies = self.candidates(&*snapshot, query).await?;
         let mut sight = Sight::new(self, caller, OPERATION);
         let mut gathering = Gathering { page, passed: 0, found: Found::default() };
-        let (mut patients, mut persons) = (BTreeSet::new(), BTreeSet::new());
+        let (mut patients, mut survivors) = (BTreeSet::new(), BTreeSet::new());
+        let (tenant, mut persons) = (&self.gateway.tenant, BTreeSet::new());
         for (number, uid) in studies.iter().enumerate() {
             if gathering.is_full() {
                 break;
             }
-            if number % 1_000 == 999 {
-                // A long look outlives its view of the store.
+            if (number + 1) % READS_PER_SNAPSHOT_MAX == 0 {
                 snapshot = self.gateway.runtime.snapshot().await?;
             }
-            let study = index::study(&*snapshot, &self.gateway.tenant, uid).await?;
-            let Some((patient, mut record)) = study else { continue };
-            if index::has_news(&*snapshot, &patient, uid).await? {
-                let summary = summarize(&*snapshot, &patient, (uid, &record)).await?;
-                record.attributes = summary.study.attributes;
+            let Some((owner, mut record)) = index::study(&*snapshot, tenant, uid).await? else {
+                continue;
+            };
+            let mut summary = None;
+            if index::changed_at(&*snapshot, tenant, uid).await?.is_some() {
+                let counted = summary.insert(summarize(&*snapshot, tenant, (uid, &record)).await?);
+                record.attributes = counted.study.attributes.clone();
             }
-            let is_match = |level| query.matches(level, &record.attributes);
-            if !is_match(Level::Patient)
-                || (query.level > Level::Patient && !is_match(Level::Study))
+            if record.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES) == "0"
+                || (query.level > Level::Patient
+                    && !query.matches(Level::Study, &record.attributes))
             {
                 continue;
             }
-            if !sight.shows(&*snapshot, (&patient, &record.resource)).await? {
+            let study = self.filed(&*snapshot, uid, (owner, record)).await?;
+            let current = sight.patient(&*snapshot, &study).await?;
+            let Some(current) = current.filter(|_| !study.is_retracted) else { continue };
+            let (stored, issuer) = (&study.record.attributes, &study.record.issuer);
+            let attributes = current.record.present(stored, issuer, &query.keys);
+            if !query.matches(Level::Patient, &attributes) {
                 continue;
             }
             let is_shown = match query.level {
                 Level::Patient => {
-                    let person = record.attributes.only(of_person);
-                    persons.insert((patient.clone(), person.text(tags::PATIENT_ID).to_owned()))
-                        && gathering.add(|| person)
+                    let id = attributes.text(tags::PATIENT_ID).to_owned();
+                    persons.insert((current.entity.clone(), id))
+                        && gathering.add(|| attributes.only(of_person))
                 }
-                Level::Study => gathering.add(|| record.attributes.clone()),
+                Level::Study => gathering.add(|| attributes),
                 Level::Series | Level::Instance => {
-                    let study = (&patient, uid.as_str(), &record);
+                    let study = (uid.as_str(), &attributes, summary.as_ref());
                     self.within(&*snapshot, study, (query, &mut gathering)).await?
                 }
             };
             if is_shown {
-                patients.insert(patient);
+                patients.extend([study.patient, current.entity.clone()]);
+                survivors.insert(current.entity.clone());
             }
         }
         let patients: Vec<EntityId> = patients.into_iter().collect();
         self.audit_all(caller, &patients, OPERATION).await?;
-        Ok(gathering.found)
+        Ok((gathering.found, survivors))
     }
 
     /// Series or objects of a study; whether any is shown.
     async fn within(
         &self,
         snapshot: &dyn Snapshot,
-        (patient, uid, record): (&EntityId, &str, &StudyRecord),
+        (uid, study, summary): (&str, &Attributes, Option<&StudySummary>),
         (query, gathering): (&Query, &mut Gathering),
     ) -> Result<bool, ApiError> {
-        let summary = match query.level {
-            Level::Series if index::has_news(snapshot, patient, uid).await? => {
-                Some(summarize(snapshot, patient, (uid, record)).await?)
-            }
-            Level::Patient | Level::Study | Level::Series | Level::Instance => None,
-        };
-        let (tenant, mut is_any) = (patient.tenant(), false);
+        let (tenant, mut is_any) = (&self.gateway.tenant, false);
         let wanted = query.values(tags::SERIES_INSTANCE_UID);
         let one = match &wanted[..] {
             [one] => Some(*one),
             _ => None,
         };
-        for (series, of_series) in index::series(snapshot, tenant, (uid, one)).await? {
-            let counted = summary.as_ref().and_then(|summary| summary.series.get(&series));
-            let attributes = counted.unwrap_or(&of_series.attributes);
-            if !query.matches(Level::Series, attributes) {
+        for row in index::series(snapshot, tenant, (uid, one)).await? {
+            let counted = summary.and_then(|summary| summary.series.get(&row.uid));
+            let attributes = counted.unwrap_or(&row.record.attributes);
+            let is_empty = attributes.first(tags::NUMBER_OF_SERIES_RELATED_INSTANCES) == "0";
+            if is_empty || !query.matches(Level::Series, attributes) {
                 continue;
             }
             let with_study = |mut all: Attributes| {
                 all.add(attributes);
-                all.add(&record.attributes);
+                all.add(study);
                 all
             };
             if query.level == Level::Series {
@@ -168,8 +185,8 @@ impl Archive {
             }
             let wanted = query.values(tags::SOP_INSTANCE_UID);
             let one = if let [one] = &wanted[..] { Some(*one) } else { None };
-            let instances = index::instances(snapshot, tenant, (uid, Some(&series), one)).await?;
-            for (_, instance) in instances {
+            let instances = index::instances(snapshot, tenant, (uid, Some(&row.uid), one)).await?;
+            for instance in instances.into_iter().map(|row| row.record) {
                 if query.matches(Level::Instance, &instance.attributes) {
                     is_any |= gathering.add(|| {
                         let mut all = instance.attributes.clone();
@@ -196,8 +213,8 @@ impl Archive {
         let mut of_instances = BTreeSet::new();
         let instances = query.values(tags::SOP_INSTANCE_UID);
         for instance in &instances {
-            let at = index::address(snapshot, tenant, instance).await?;
-            of_instances.extend(at.map(|at| at.study));
+            let addresses = index::addresses(snapshot, tenant, instance).await?;
+            of_instances.extend(addresses.into_iter().map(|at| at.study));
         }
         if !instances.is_empty() {
             return Ok(of_instances.into_iter().collect());
@@ -213,6 +230,9 @@ impl Archive {
             for value in values {
                 let most = STUDIES_LOOKED_AT_MAX + 1;
                 found.extend(index::found(snapshot, tenant, (by, value), most).await?);
+                if by == FoundBy::Patient {
+                    self.add_studies_of_patients(snapshot, value, &mut found).await?;
+                }
             }
             return within_limit(found.into_iter().collect());
         }
@@ -222,6 +242,40 @@ impl Archive {
         });
         let days = days.unwrap_or((i64::from(i32::MIN), i64::from(i32::MAX)));
         within_limit(index::of_days(snapshot, tenant, days, STUDIES_LOOKED_AT_MAX + 1).await?)
+    }
+
+    /// Adds the studies of the patients who have an ID now. The index has the IDs as they were
+    /// received, which a merge or a move leaves unchanged.
+    async fn add_studies_of_patients(
+        &self,
+        snapshot: &dyn Snapshot,
+        patient_id: &str,
+        studies: &mut BTreeSet<String>,
+    ) -> Result<(), ApiError> {
+        let (gateway, mut indexed) = (&self.gateway, BTreeSet::new());
+        for uid in studies.iter() {
+            let row = index::study(snapshot, &gateway.tenant, uid).await?;
+            indexed.extend(row.map(|(_, record)| record.resource));
+        }
+        let carriers = identified(snapshot, &gateway.tenant, patient_id).await?.into_iter();
+        let carriers = carriers.map(|(_, entity)| entity).chain([gateway.patient(patient_id)]);
+        let mut records = BTreeSet::new();
+        for carrier in carriers.filter(|one| one.kind() == EntityKind::Patient).collect::<Vec<_>>()
+        {
+            records.extend(self.merged_records(snapshot, &carrier).await?);
+        }
+        for record in &records {
+            let loaded = gateway.runtime.known_state::<Patient>(snapshot, record).await?;
+            for (key, meta) in &loaded.state.resources {
+                if key.resource_type == IMAGING_STUDY && !meta.deleted && !indexed.contains(&key.id)
+                {
+                    let name = (IMAGING_STUDY, key.id.as_str());
+                    let resource = resources::current(gateway, snapshot, record, name).await?;
+                    studies.extend(resource.as_ref().and_then(study_uid).map(str::to_owned));
+                }
+            }
+        }
+        Ok(())
     }
 }
 

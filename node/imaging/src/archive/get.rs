@@ -1,17 +1,24 @@
-//! Gives objects back.
+//! Returns instances, and verifies their files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use chrono::DateTime;
 use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Caller;
+use schema_dicom::{Attributes, Coercion, DicomFile, Level, attribute_level};
 use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
 
 use super::access::Sight;
-use super::{Archive, ImageBytes, Instance, failed};
-use crate::index;
+use super::{Archive, ImageBytes, Instance, failed, too_many};
+use crate::index::{self, InstanceRecord, Reason};
+use crate::limits::{
+    READS_PER_SNAPSHOT_MAX, SEALED_IN_PLACE_BYTES_MAX, STUDY_INSTANCES_MAX, VERIFIED_AT_ONCE_BYTES,
+};
 use crate::objects::{ObjectError, Piece};
 
 /// Which objects: of a study, of one of its series, or a single one.
@@ -23,6 +30,12 @@ pub struct Selection {
     pub series: Option<String>,
     /// UID of the object; `None`: all.
     pub instance: Option<String>,
+}
+
+impl Selection {
+    pub(super) fn uids(&self) -> (&str, Option<&str>, Option<&str>) {
+        (&self.study, self.series.as_deref(), self.instance.as_deref())
+    }
 }
 
 impl Archive {
@@ -38,40 +51,56 @@ impl Archive {
     ) -> Result<Vec<Instance>, ApiError> {
         const OPERATION: &str = "dicom-retrieve";
         self.check(caller, (AuditAction::Read, OPERATION)).await?;
-        let snapshot = self.gateway.runtime.snapshot().await?;
+        let mut snapshot = self.gateway.runtime.snapshot().await?;
         let (tenant, mut found) = (&self.gateway.tenant, Vec::new());
         let (mut sight, mut patients) = (Sight::new(self, caller, OPERATION), BTreeSet::new());
-        for selection in selections {
+        for (number, selection) in selections.iter().enumerate() {
+            if (number + 1) % READS_PER_SNAPSHOT_MAX == 0 {
+                snapshot = self.gateway.runtime.snapshot().await?;
+            }
             let mut selection = selection.clone();
             if let (true, Some(instance)) = (selection.study.is_empty(), &selection.instance) {
-                let Some(at) = index::address(&*snapshot, tenant, instance).await? else {
-                    continue;
-                };
+                let Some(at) = self.available(&*snapshot, instance).await? else { continue };
                 (selection.study, selection.series) = (at.study, Some(at.series));
             }
-            let Selection { study, series, instance } = &selection;
-            let Some((patient, record)) = index::study(&*snapshot, tenant, study).await? else {
-                continue;
-            };
-            if !sight.shows(&*snapshot, (&patient, &record.resource)).await? {
-                continue;
+            let study = self.study(&*snapshot, &selection.study).await?;
+            let Some(study) = study.filter(|study| !study.is_retracted) else { continue };
+            let Some(current) = sight.patient(&*snapshot, &study).await? else { continue };
+            let rows = index::instances(&*snapshot, tenant, selection.uids()).await?;
+            found.extend(rows.into_iter().map(|row| Instance::new(&study, &current, row)));
+            patients.extend([study.patient, current.entity.clone()]);
+            if found.len() > 2 * STUDY_INSTANCES_MAX {
+                return Err(too_many(2 * STUDY_INSTANCES_MAX, "instances in one request"));
             }
-            let selected = (study.as_str(), series.as_deref(), instance.as_deref());
-            let instances = index::instances(&*snapshot, tenant, selected).await?;
-            patients.insert(patient.clone());
-            let of_patient = |(at, record)| Instance::new(patient.clone(), at, record);
-            found.extend(instances.into_iter().map(of_patient));
         }
         let patients: Vec<_> = patients.into_iter().collect();
         self.audit_all(caller, &patients, OPERATION).await?;
         Ok(found)
     }
 
-    /// The classes of those objects that are kept for good, by UID. Whoever may store may ask,
-    /// since he learns nothing else.
+    /// Where an instance is available. A sender may have used its UID in several studies.
+    async fn available(
+        &self,
+        snapshot: &dyn actors_store::Snapshot,
+        instance: &str,
+    ) -> Result<Option<index::Address>, ApiError> {
+        let tenant = &self.gateway.tenant;
+        for at in index::addresses(snapshot, tenant, instance).await? {
+            let is_filed =
+                self.study(snapshot, &at.study).await?.is_some_and(|it| !it.is_retracted);
+            if is_filed && !index::instances(snapshot, tenant, at.uids()).await?.is_empty() {
+                return Ok(Some(at));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The SOP classes of the instances that the archive commits to, by UID: those that are not
+    /// rejected or retracted, and whose file has just been read and found intact. Any caller who
+    /// may store may ask.
     ///
     /// # Errors
-    /// Why the caller may store no images, or the store cannot be read.
+    /// Why the caller may store no images, or the store or the files cannot be read now.
     pub async fn kept(
         &self,
         caller: &Caller,
@@ -79,23 +108,83 @@ impl Archive {
     ) -> Result<BTreeMap<String, String>, ApiError> {
         const OPERATION: &str = "dicom-commitment";
         self.check(caller, (AuditAction::Execute, OPERATION)).await?;
-        let (tenant, mut kept) = (&self.gateway.tenant, BTreeMap::new());
-        let mut snapshot = self.gateway.runtime.snapshot().await?;
-        for (number, instance) in instances.iter().enumerate() {
-            if number % 1_000 == 999 {
-                // A long look outlives its view of the store.
-                snapshot = self.gateway.runtime.snapshot().await?;
+        let (mut kept, mut outcome) = (BTreeMap::new(), AuditOutcome::Done);
+        for instance in instances.iter().collect::<BTreeSet<_>>() {
+            let Some(record) = self.committable(instance).await? else { continue };
+            if self.file_fault(&record).await?.is_some() {
+                outcome = AuditOutcome::Rejected(ErrorCode::DicomFileLost);
+                continue;
             }
-            let Some(at) = index::address(&*snapshot, tenant, instance).await? else { continue };
-            let place = (at.study.as_str(), Some(at.series.as_str()), Some(instance.as_str()));
-            let found = index::instances(&*snapshot, tenant, place).await?;
-            kept.extend(found.into_iter().map(|(at, record)| {
-                (at.instance, record.attributes.first(tags::SOP_CLASS_UID).to_owned())
-            }));
+            kept.insert(instance.clone(), record.attributes.first(tags::SOP_CLASS_UID).to_owned());
         }
-        let what = (AuditAction::Execute, OPERATION, AuditOutcome::Done);
+        let what = (AuditAction::Execute, OPERATION, outcome);
         self.audit(caller, self.gateway.directory("ImagingStudy"), what).await?;
         Ok(kept)
+    }
+
+    /// The record of an available instance, or of a rejection note that has taken effect.
+    async fn committable(&self, instance: &str) -> Result<Option<InstanceRecord>, ApiError> {
+        let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
+        for at in index::addresses(&*snapshot, tenant, instance).await? {
+            let rejected =
+                index::rejections(&*snapshot, tenant, (&at.study, Some(instance))).await?;
+            let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
+            let study = self.study(&*snapshot, &at.study).await?;
+            if reason.is_none_or(Reason::is_note)
+                && study.is_some_and(|study| !study.is_retracted)
+                && let Some(row) =
+                    index::stored_instances(&*snapshot, tenant, at.uids()).await?.pop()
+            {
+                return Ok(Some(row.record));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads and authenticates a whole file, piece by piece. Returns [`ObjectError::Missing`] or
+    /// [`ObjectError::Damaged`] if it is lost, and an error if that cannot be determined now.
+    pub(crate) async fn file_fault(
+        &self,
+        record: &InstanceRecord,
+    ) -> Result<Option<ObjectError>, ApiError> {
+        for start in (0..record.length).step_by(VERIFIED_AT_ONCE_BYTES) {
+            match self.open(record, start..start + VERIFIED_AT_ONCE_BYTES as u64).await {
+                Ok(_) => {}
+                Err(fault @ (ObjectError::Missing | ObjectError::Damaged)) => {
+                    let (code, file) = (ErrorCode::DicomFileLost, record.object());
+                    tracing::error!(%code, ?file, "the file of an image is missing or corrupt");
+                    return Ok(Some(fault));
+                }
+                Err(error) => return Err(failed(&error)),
+            }
+        }
+        Ok(None)
+    }
+
+    /// The file of an instance as clients get it: as it was sent, unless its patient attributes are
+    /// outdated. Its data set starts at [`Instance::data_set_at`] in either case.
+    ///
+    /// # Errors
+    /// As [`Archive::read`]; also when an outdated header cannot be rewritten.
+    pub async fn retrieve(&self, instance: &Instance) -> Result<ImageBytes, ApiError> {
+        let bytes = self.read(instance).await?.into_exposed();
+        let is_heavy = bytes.len() > SEALED_IN_PLACE_BYTES_MAX
+            || instance.syntax == schema_dicom::syntaxes::DEFLATED;
+        let (instance, now) = (instance.clone(), self.coercion_time());
+        let rewrite = move || {
+            let file = DicomFile::open(&bytes).ok()?;
+            match instance.coercion(&file) {
+                Some(coercion) => coercion.rewrite_file(&file, &bytes, &now).map(Bytes::from),
+                None => Some(bytes.clone()),
+            }
+        };
+        self.compute(is_heavy, rewrite).await?.map(ImageBytes::new).ok_or_else(not_rewritable)
+    }
+
+    /// The current time as a DT value.
+    pub(crate) fn coercion_time(&self) -> String {
+        let now = DateTime::from_timestamp_micros(self.gateway.runtime.now().unix_micros());
+        now.unwrap_or_default().format("%Y%m%d%H%M%S+0000").to_string()
     }
 
     /// The file of an object, as it was sent.
@@ -115,14 +204,18 @@ impl Archive {
         instance: &Instance,
         range: Range<u64>,
     ) -> Result<ImageBytes, ApiError> {
-        let bytes = self.open(instance, range).await.map_err(|error| failed(&error))?;
+        let bytes = self.open(&instance.record, range).await.map_err(|error| failed(&error))?;
         Ok(ImageBytes::new(bytes))
     }
 
-    async fn open(&self, instance: &Instance, range: Range<u64>) -> Result<Bytes, ObjectError> {
-        let (record, length) = (&instance.record, instance.length);
+    pub(crate) async fn open(
+        &self,
+        record: &InstanceRecord,
+        range: Range<u64>,
+    ) -> Result<Bytes, ObjectError> {
+        let length = record.length;
         let range = range.start.min(length)..range.end.min(length);
-        let (piece, name) = (Piece::of(&range, length), record.key.name(&record.digest));
+        let (piece, name) = (Piece::of(&range, length), record.object());
         // All of it is one look; of a part the tags lie elsewhere.
         let (content, tags) = if piece.content == (0..length) {
             let mut content = self.objects.get(name, 0..piece.tags.end).await?;
@@ -140,4 +233,40 @@ impl Archive {
         let opened = opened.map_err(|_| ObjectError::Failed("it was not finished".to_owned()))?;
         Ok(Bytes::from(opened?))
     }
+}
+
+impl Instance {
+    fn new(
+        study: &super::FiledStudy,
+        current: &Arc<super::filing::CurrentPatient>,
+        index::InstanceRow { at, record, .. }: index::InstanceRow,
+    ) -> Self {
+        Self {
+            study: at.study,
+            series: at.series,
+            instance: at.instance,
+            sop_class: record.attributes.first(tags::SOP_CLASS_UID).to_owned(),
+            syntax: record.syntax.clone(),
+            length: record.length,
+            data_set_at: record.data_set_at,
+            patient: study.patient.clone(),
+            attributes: record.attributes.clone(),
+            record,
+            issuer: study.record.issuer.clone(),
+            current: Arc::clone(current),
+        }
+    }
+
+    /// The changes that the header of this instance's file needs; `None` if it is up to date.
+    pub(crate) fn coercion(&self, file: &DicomFile<'_>) -> Option<Coercion> {
+        let is_of_patient = |tag| attribute_level(tag) == Some(Level::Patient);
+        let header = Attributes::read(file.elements(), is_of_patient);
+        self.current.record.coercion(&header, &self.issuer)
+    }
+}
+
+/// A file is never returned with an outdated identity.
+pub(crate) fn not_rewritable() -> ApiError {
+    let reason = "the header of the instance cannot be updated to its patient's current identity";
+    ApiError::new(ErrorCode::DicomUnreadable, reason)
 }

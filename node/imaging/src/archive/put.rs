@@ -1,47 +1,56 @@
-//! Stores objects: found whose they are, kept durably, then in the index. The first object of a
-//! study makes its ImagingStudy; what comes later is told by `studies`.
+//! Stores instances: the file first, durably, then its index rows. Whatever is not stored is
+//! quarantined or answered with a failure (LOSS-1).
 
 use actors_runtime::SubmitError;
-use actors_store::Snapshot;
+use actors_store::Mutation;
 use bytes::Bytes;
-use chrono::NaiveDate;
 use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::foreign::{self, ForeignFile};
 use node_ingest::gateway::{Caller, Origin};
 use node_ingest::limits::QUARANTINE_BYTES_MAX;
-use schema_dicom::{
-    Attributes, Level, SeriesContent, StoredFile, StudyContent, encode_data_set, encode_file_head,
-    patient, syntaxes,
-};
-use schema_drafts::{Format, LeftOut, Part, Reading, Refusal};
+use schema_dicom::{DicomFile, Level, StoredFile, is_same_content, syntaxes};
+use schema_drafts::{Format, LeftOut, Part, Refusal};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
+use schema_types::ids::{CommandId, MessageDigest, SourceId};
 
+use super::admit::{Admission, rejected_error};
 use super::{Archive, SentInstance, StoredInstance, failed};
-use crate::index::{self, Address, InstanceRecord, SeriesRecord, StudyRecord};
-use crate::limits::{INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
+use crate::index::{self, Address, InstanceRecord, Reason, SeriesRecord};
+use crate::limits::{FILE_META_BYTES, INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectKey};
-use crate::studies;
 
 const OPERATION: &str = "dicom-store";
 
-/// What is known of an object before it is stored.
-struct Arriving {
-    at: Address,
-    content: StoredFile,
-    source: SourceId,
-    issuer: String,
+/// A received instance, parsed.
+pub(super) struct Arriving {
+    pub(super) at: Address,
+    pub(super) content: StoredFile,
+    pub(super) digest: MessageDigest,
+    pub(super) source: SourceId,
+    pub(super) issuer: String,
+}
+
+/// What storing an instance amounts to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    /// The archive has an intact file with the same content.
+    Repeat,
+    /// The index has these bytes, but their file is missing or corrupt.
+    Repair,
+    /// A new instance, or a new version of one.
+    Write { keeps_existing: bool },
 }
 
 impl Archive {
-    /// Stores a file. It is durable when this ends. What is there already changes nothing; another
-    /// object with the same UID takes the place of the former, which is kept.
+    /// Stores a file; it is durable when this returns. A resend changes nothing, unless the stored
+    /// file is lost. Other content with the same UID replaces the instance, whose former version is
+    /// retained. A rejection note takes effect before this returns.
     ///
     /// # Errors
-    /// `MED-FILE-*` for what is no object of a study, or of whom it is not known of whom; the file
-    /// waits in quarantine then. Or why the archive cannot take it now.
+    /// `MED-FILE-*` or `MED-DICOM-003` when the file is quarantined; otherwise why the archive
+    /// cannot accept it now.
     pub async fn store(
         &self,
         caller: &Caller,
@@ -53,7 +62,12 @@ impl Archive {
             let reason = format!("an object has at most {INSTANCE_BYTES_MAX} bytes");
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
-        let content = match StoredFile::read(&file) {
+        let is_heavy = file.len() > SEALED_IN_PLACE_BYTES_MAX || names_deflate(&file);
+        let parse = move || (StoredFile::read(&file), MessageDigest::of(&file), file);
+        let (content, digest, file) = self.compute(is_heavy, parse).await?;
+        let content =
+            content.and_then(|content| content.test_mark.clone().map_or(Ok(content), Err));
+        let content = match content {
             Ok(content) => content,
             Err(refusal) => return Err(self.refuse(caller, (source, file), refusal).await),
         };
@@ -63,45 +77,48 @@ impl Archive {
             series: uid(tags::SERIES_INSTANCE_UID),
             instance: uid(tags::SOP_INSTANCE_UID),
         };
-        let arriving = Arriving { at, content, source, issuer };
-        let (owner, resource) = match self.owner(caller, &arriving).await {
-            Ok(owner) => owner,
-            Err(error) if error.code == ErrorCode::FilePerson => {
-                let refusal = Refusal::new(error.code, "PatientID (0010,0020)", error.message);
-                return Err(self.refuse(caller, (arriving.source, file), refusal).await);
+        let arriving = Arriving { at, content, digest, source, issuer };
+        let file = Bytes::from(file);
+        let (admission, action) = match Box::pin(self.plan(caller, &arriving, &file)).await {
+            Ok(planned) => planned,
+            Err(error) if error.concerns_content() => {
+                let is_person = error.code == ErrorCode::FilePerson;
+                let place = if is_person { "PatientID (0010,0020)" } else { "" };
+                let refusal = Refusal::new(error.code, place, error.message);
+                return Err(self.refuse(caller, (arriving.source, file.into()), refusal).await);
             }
             Err(error) => return Err(error),
         };
-        let snapshot = self.gateway.runtime.snapshot().await?;
-        let (stored, rows) = self.keep(&owner, &*snapshot, &arriving, file).await?;
-        let Address { study, series, instance } = arriving.at;
-        let outcome = if stored.is_some() { AuditOutcome::Done } else { AuditOutcome::Repeated };
-        let digest = stored.unwrap_or_default();
-        let origin = Origin {
-            source: arriving.source,
-            command_id: CommandId::new(self.gateway.fresh_id()),
-            content: digest,
-            message: None,
-        };
-        let what = (AuditAction::Create, OPERATION, outcome);
-        let draft = self.gateway.draft(caller, &origin, owner.clone(), what);
-        self.gateway.runtime.record(draft, rows).await?;
-        if stored.is_some() {
-            self.growing.note((owner, study.clone()), self.gateway.runtime.monotonic_micros());
+        self.commit(caller, &arriving, (&admission, action), file.into()).await?;
+        if let Some(note) = &arriving.content.rejection {
+            Box::pin(self.apply_note(caller, &admission.study, (&arriving.at, note))).await?;
         }
+        let Address { study, series, instance } = arriving.at;
         let StoredFile { attributes, warning, .. } = arriving.content;
         Ok(StoredInstance {
             study,
             series,
             instance,
             sop_class: attributes.first(tags::SOP_CLASS_UID).to_owned(),
-            resource: format!("ImagingStudy/{resource}"),
-            is_repeat: stored.is_none(),
+            resource: format!("ImagingStudy/{}", admission.study.record.resource),
+            is_repeat: action == Action::Repeat && admission.reinstates.is_none(),
             warning,
         })
     }
 
-    /// Keeps a file that cannot be stored in quarantine; gives the reason.
+    /// Runs work in place if it is short, else off the executor.
+    pub(super) async fn compute<T: Send + 'static>(
+        &self,
+        is_heavy: bool,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        if !is_heavy {
+            return Ok(work());
+        }
+        Ok(self.gateway.offload.run(work).await.map_err(|_| SubmitError::OutcomeUnknown)?)
+    }
+
+    /// Quarantines a file that cannot be stored; returns the error for its sender.
     async fn refuse(
         &self,
         caller: &Caller,
@@ -111,7 +128,7 @@ impl Archive {
         if file.len() > QUARANTINE_BYTES_MAX {
             let what = (AuditAction::Create, OPERATION, AuditOutcome::Rejected(code));
             let noted = self.audit(caller, self.gateway.directory("ImagingStudy"), what).await;
-            let reason = format!("{reason}; it is too large to wait here: send it again");
+            let reason = format!("{reason}; it is too large for quarantine: send it again");
             return noted.err().unwrap_or_else(|| ApiError::new(code, reason));
         }
         let file =
@@ -122,149 +139,170 @@ impl Archive {
         refused.err().unwrap_or_else(|| ApiError::new(code, reason))
     }
 
-    /// Whose a study is, and the id of its ImagingStudy. The first object of a study makes that,
-    /// and the Patient where nobody knows them yet.
-    async fn owner(
+    /// Makes every check that can send the file to quarantine.
+    async fn plan(
         &self,
         caller: &Caller,
         arriving: &Arriving,
-    ) -> Result<(EntityId, String), ApiError> {
-        let (tenant, uid) = (&self.gateway.tenant, arriving.at.study.as_str());
-        let known = || async {
-            let snapshot = self.gateway.runtime.snapshot().await?;
-            index::study(&*snapshot, tenant, uid).await
-        };
-        if let Some(known) = known().await? {
-            return self.same_person(arriving, known).await;
+        file: &Bytes,
+    ) -> Result<(Admission, Action), ApiError> {
+        let admission = self.admit(caller, arriving).await?;
+        if let Some(note) = &arriving.content.rejection {
+            self.check_note(caller, &admission.study, note).await?;
         }
-        let _alone = self.growing.admission(uid).await;
-        if let Some(known) = known().await? {
-            return self.same_person(arriving, known).await;
+        let Some(existing) = &admission.existing else {
+            return Ok((admission, Action::Write { keeps_existing: false }));
+        };
+        let action = self.compare(&existing.record, arriving, file).await?;
+        if action == Action::Repeat && admission.reinstates.is_some() {
+            let (snapshot, at) = (self.gateway.runtime.snapshot().await?, &arriving.at);
+            let instance = (at.study.as_str(), Some(at.instance.as_str()));
+            let rejected = index::rejections(&*snapshot, &self.gateway.tenant, instance).await?;
+            if rejected.values().any(|(_, one)| one.reason == Reason::Deleted) {
+                return Err(rejected_error(Reason::Deleted));
+            }
         }
-        self.person(arriving).await?;
-        let series = SeriesContent {
-            attributes: arriving.content.of(&[Level::Series]),
-            instances: vec![arriving.content.of(&[Level::Instance])],
-            instance_count: 1,
-        };
-        let attributes = arriving.content.of(&[Level::Patient, Level::Study]);
-        let study = StudyContent { attributes, series: vec![series] };
-        let whose = (&arriving.source, arriving.issuer.as_str());
-        let head = Bytes::from(head_file(&arriving.content.attributes));
-        let told = studies::tell(&self.gateway, caller, whose, (&study, head)).await?;
-        let (owner, resource) = told;
-        let record = StudyRecord {
-            attributes: study.attributes,
-            resource: resource.clone(),
-            source: arriving.source.as_str().to_owned(),
-            issuer: arriving.issuer.clone(),
-        };
-        let day = day_number(record.attributes.first(tags::STUDY_DATE));
-        let rows = index::study_rows(&owner, uid, day, &record)?;
-        let what = (AuditAction::Create, "dicom-store study", AuditOutcome::Done);
-        let draft = self.gateway.draft(caller, &self.question(), owner.clone(), what);
-        self.gateway.runtime.record(draft, rows).await?;
-        Ok((owner, resource))
+        Ok((admission, action))
     }
 
-    /// The record of the person whom an object names.
-    async fn person(&self, arriving: &Arriving) -> Result<Option<EntityId>, ApiError> {
-        let reading = Reading {
-            source: arriving.source.as_str(),
-            received_at: self.gateway.runtime.now(),
-            east_seconds: &|_| 0,
-        };
-        let patient = patient(&arriving.content.attributes, &reading, &arriving.issuer);
-        foreign::person(&self.gateway, ("PatientID (0010,0020)", &patient)).await
-    }
-
-    /// Refuses an object of a known study that is about somebody else.
-    async fn same_person(
+    /// Compares a received file with the stored one of the same UID.
+    async fn compare(
         &self,
+        existing: &InstanceRecord,
         arriving: &Arriving,
-        (owner, record): (EntityId, StudyRecord),
-    ) -> Result<(EntityId, String), ApiError> {
-        let (known, said) = (&record.attributes, &arriving.content.attributes);
-        let is_same = |tag| known.first(tag) == said.first(tag);
-        let is_same = is_same(tags::PATIENT_ID) && is_same(tags::PATIENT_NAME);
-        if is_same || self.person(arriving).await?.as_ref() == Some(&owner) {
-            return Ok((owner, record.resource));
+        file: &Bytes,
+    ) -> Result<Action, ApiError> {
+        if existing.digest == arriving.digest.0 {
+            let is_intact = self.file_fault(existing).await?.is_none();
+            return Ok(if is_intact { Action::Repeat } else { Action::Repair });
         }
-        Err(ApiError::new(ErrorCode::FilePerson, "the study is another patient's"))
+        let stored = match self.open(existing, 0..existing.length).await {
+            Ok(stored) => stored,
+            Err(ObjectError::Missing | ObjectError::Damaged) => {
+                return Ok(Action::Write { keeps_existing: false });
+            }
+            Err(error) => return Err(failed(&error)),
+        };
+        let file = file.clone();
+        let compare = move || match (DicomFile::open(&stored), DicomFile::open_received(&file)) {
+            (Ok(stored), Ok(file)) => (is_same_content(&stored, &file), stored.cut_in().is_none()),
+            _ => (false, false),
+        };
+        let (is_same, is_stored_complete) = self.compute(true, compare).await?;
+        if is_same {
+            return Ok(Action::Repeat);
+        }
+        if is_stored_complete && !arriving.content.warning.is_empty() {
+            let reason = format!("{}; the stored instance is complete", arriving.content.warning);
+            return Err(ApiError::new(ErrorCode::FileCut, reason));
+        }
+        Ok(Action::Write { keeps_existing: true })
     }
 
-    /// Keeps the bytes of an object; gives its digest and its rows, or nothing for a repeat.
-    async fn keep(
+    /// Writes the file, then the index rows together with the audit record.
+    async fn commit(
         &self,
-        owner: &EntityId,
-        snapshot: &dyn Snapshot,
+        caller: &Caller,
         arriving: &Arriving,
+        (admission, action): (&Admission, Action),
         file: Vec<u8>,
-    ) -> Result<(Option<MessageDigest>, Vec<actors_store::Mutation>), ApiError> {
-        let (at, content, tenant) = (&arriving.at, &arriving.content, &self.gateway.tenant);
-        let place = (at.study.as_str(), Some(at.series.as_str()), Some(at.instance.as_str()));
-        let known = index::instances(snapshot, tenant, place).await?.into_iter().next();
-        let known = known.map(|(_, record)| record);
-        let attributes = content.of(&[Level::Instance]);
-        let length = file.len() as u64;
-        let is_known = known.as_ref().map(|known| (known.digest, known.syntax.clone()));
-        let is_same_content = known.as_ref().is_some_and(|known| known.attributes == attributes);
-        let is_damaged = !content.warning.is_empty();
-        let key = ObjectKey::random(&*self.gateway.rng);
-        let (sealing, syntax) = (key.clone(), content.syntax.clone());
-        let seal = move || {
-            let digest = MessageDigest::of(&file);
-            // The same object in another encoding is no other object, and a damaged one is no
-            // correction.
-            let is_repeat = is_known.is_some_and(|(known, encoding)| {
-                known == digest.0 || (is_same_content && encoding != syntax) || is_damaged
-            });
-            (digest, (!is_repeat).then(|| sealing.seal(file)))
-        };
-        let (digest, sealed) = if length <= SEALED_IN_PLACE_BYTES_MAX as u64 {
-            seal()
-        } else {
-            self.gateway.offload.run(seal).await.map_err(|_| SubmitError::OutcomeUnknown)?
-        };
-        let Some(sealed) = sealed else { return Ok((None, Vec::new())) };
-        let object = |error: ObjectError| failed(&error);
-        let sealed = Bytes::from(sealed.map_err(object)?);
-        self.objects.put(key.name(&digest.0), sealed).await.map_err(object)?;
-        let record = InstanceRecord {
-            attributes,
-            digest: digest.0,
-            length,
-            data_set_at: content.data_set_at,
-            syntax: content.syntax.clone(),
-            key,
-            received_at: self.gateway.runtime.now().unix_micros(),
-        };
-        let mut rows = index::instance_rows(owner, at, &record)?;
-        if let Some(known) = &known {
-            rows.push(index::former_row(owner, at, known)?);
+    ) -> Result<(), ApiError> {
+        let (runtime, at, study) = (&self.gateway.runtime, &arriving.at, &admission.study);
+        let (mut operation, mut rows) = (OPERATION, Vec::new());
+        match (action, &admission.existing) {
+            (Action::Repeat, _) | (Action::Repair, None) => {}
+            // The same key and content give the same file, which backups also have.
+            (Action::Repair, Some(existing)) => {
+                self.write_file(&existing.record, file).await?;
+                operation = "dicom-store repair";
+            }
+            (Action::Write { keeps_existing }, _) => {
+                let record = InstanceRecord {
+                    attributes: arriving.content.of(&[Level::Instance]),
+                    digest: arriving.digest.0,
+                    length: file.len() as u64,
+                    data_set_at: arriving.content.data_set_at,
+                    syntax: arriving.content.syntax.clone(),
+                    key: ObjectKey::random(&*self.gateway.rng),
+                    received_at: runtime.now().unix_micros(),
+                };
+                self.write_file(&record, file).await?;
+                rows = self.rows(arriving, admission, (&record, keeps_existing)).await?;
+            }
         }
-        let series = (at.study.as_str(), at.series.as_str());
-        if index::series(snapshot, tenant, (series.0, Some(series.1))).await?.is_empty() {
+        if let Some(owner) = &admission.reinstates {
+            rows.push(index::clear_rejection(owner, (&at.study, &at.instance)));
+            operation = "dicom-store reinstate";
+        }
+        let is_changed = !rows.is_empty();
+        if is_changed {
+            rows.push(index::news_row(&study.patient, &at.study, runtime.now().unix_micros())?);
+        }
+        let is_repeat = action == Action::Repeat && !is_changed;
+        let outcome = if is_repeat { AuditOutcome::Repeated } else { AuditOutcome::Done };
+        let origin = Origin {
+            source: arriving.source.clone(),
+            command_id: CommandId::new(self.gateway.fresh_id()),
+            content: arriving.digest,
+            message: None,
+        };
+        let what = (AuditAction::Create, operation, outcome);
+        let draft = self.gateway.draft(caller, &origin, study.patient.clone(), what);
+        runtime.record(draft, rows).await?;
+        if is_changed {
+            self.note_change(&at.study);
+        }
+        Ok(())
+    }
+
+    async fn write_file(&self, record: &InstanceRecord, file: Vec<u8>) -> Result<(), ApiError> {
+        let (key, is_heavy) = (record.key.clone(), file.len() > SEALED_IN_PLACE_BYTES_MAX);
+        let sealed = self.compute(is_heavy, move || key.seal(file)).await?;
+        let sealed = Bytes::from(sealed.map_err(|error| failed(&error))?);
+        self.objects.put(record.object(), sealed).await.map_err(|error| failed(&error))
+    }
+
+    /// The index rows of a new instance or version. A new version also corrects the attributes of
+    /// its series and study, such as the laterality.
+    async fn rows(
+        &self,
+        Arriving { at, content, .. }: &Arriving,
+        Admission { study, existing, .. }: &Admission,
+        (record, keeps_existing): (&InstanceRecord, bool),
+    ) -> Result<Vec<Mutation>, ApiError> {
+        let (owner, mut rows) = (&study.patient, Vec::new());
+        if let Some(existing) = existing {
+            if (&existing.owner, &existing.at) != (owner, at) {
+                rows.extend(index::clear_instance(&existing.owner, &existing.at));
+            }
+            if keeps_existing {
+                rows.push(index::former_row(owner, &existing.at, &existing.record)?);
+            }
+            let mut corrected = study.record.clone();
+            for (tag, value) in content.of(&[Level::Study]).iter() {
+                corrected.attributes.put(tag, value.clone());
+            }
+            if corrected.attributes != study.record.attributes {
+                let former = index::lookup_keys(&study.row_owner, &at.study, &study.record);
+                rows.extend(former.into_iter().map(Mutation::clear));
+                rows.extend(index::study_rows(&study.row_owner, &at.study, &corrected)?);
+            }
+        }
+        rows.extend(index::instance_rows(owner, at, record)?);
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let series = index::series(&*snapshot, owner.tenant(), (&at.study, Some(&at.series)));
+        let stored = series.await?.pop();
+        if stored.is_none() || existing.is_some() {
+            let owner = stored.as_ref().map_or(owner, |stored| &stored.owner);
             let record = SeriesRecord { attributes: content.of(&[Level::Series]) };
-            rows.push(index::series_row(owner, series, &record)?);
+            rows.push(index::series_row(owner, (&at.study, &at.series), &record)?);
         }
-        Ok((Some(digest), rows))
+        Ok(rows)
     }
 }
 
-/// The attributes of an object as a file without its content: what a new study is told from, and
-/// what waits in quarantine when nobody knows of whom it is.
-fn head_file(attributes: &Attributes) -> Vec<u8> {
-    let class = attributes.first(tags::SOP_CLASS_UID);
-    let instance = attributes.first(tags::SOP_INSTANCE_UID);
-    let mut file = encode_file_head(class, instance, syntaxes::EXPLICIT_LITTLE);
-    file.append(&mut encode_data_set(attributes, true));
-    file
-}
-
-/// The day of a study in the index; 0 when it is not known.
-pub(super) fn day_number(date: &str) -> i64 {
-    let date = date.trim().replace('.', "");
-    let day = NaiveDate::parse_from_str(&date, "%Y%m%d").ok();
-    day.map_or(0, |day| i64::from(chrono::Datelike::num_days_from_ce(&day)))
+/// Whether a file may be deflated: then even a small one takes long to read.
+fn names_deflate(file: &[u8]) -> bool {
+    let syntax = syntaxes::DEFLATED.as_bytes();
+    file.windows(syntax.len()).take(FILE_META_BYTES).any(|bytes| bytes == syntax)
 }

@@ -225,7 +225,10 @@ impl Archive {
     ) -> Result<Vec<Value>, ApiError> {
         let node = Caller { authority: Authority::Internal, ..caller.clone() };
         let asked = (kind, question);
-        Ok(resources::find(&self.gateway, &node, asked, STEP_ORDERS_MAX).await?.0)
+        match resources::find(&self.gateway, &node, asked, STEP_ORDERS_MAX).await? {
+            (found, false) => Ok(found),
+            (_, true) => Err(super::too_many(STEP_ORDERS_MAX, "orders of this patient")),
+        }
     }
 
     /// Records that a step was refused for what it says.

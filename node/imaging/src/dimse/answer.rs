@@ -123,11 +123,29 @@ impl Served {
     }
 }
 
+/// The status for an identifier or attribute list that exceeds a limit; `None` if there is none.
+const fn too_large_status(operation: Operation) -> Option<u16> {
+    if matches!(operation, Operation::Find | Operation::Action) {
+        Some(status::OUT_OF_RESOURCES)
+    } else if matches!(operation, Operation::Get | Operation::Move) {
+        Some(status::NO_MATCHES_COUNTED)
+    } else if matches!(operation, Operation::Create | Operation::Set) {
+        Some(status::RESOURCE_LIMITATION)
+    } else {
+        None
+    }
+}
+
 impl Session {
     async fn answer(&mut self, message: Message) -> Result<(), Broken> {
         let Some(context) = self.association.contexts.get(&message.context).cloned() else {
             return Err(Broken::Nonsense);
         };
+        if let Some(code) = too_large_status(message.command.operation())
+            && (message.is_refused || !super::find::is_within_limits(&message, &context))
+        {
+            return self.end(&message, code, "the data set is too large").await;
+        }
         let sop_class = context.sop_class.as_str();
         let is_service = |services: &[&str]| services.contains(&sop_class);
         match message.command.operation() {

@@ -41,7 +41,7 @@ pub(super) async fn action(
         let reason = "TransactionUID or ReferencedSOPSequence is missing";
         return session.end(message, status::CANNOT_UNDERSTAND, reason).await;
     }
-    if message.is_refused || objects.len() > COMMITTED_MAX {
+    if objects.len() > COMMITTED_MAX {
         return session.end(message, status::OUT_OF_RESOURCES, "too many objects at once").await;
     }
     let title = session.own_title();

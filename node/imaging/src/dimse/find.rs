@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
+use schema_dicom::limits::KEPT_DEPTH_MAX;
 use schema_dicom::{
-    AttributeValue, Attributes, DicomFile, Level, Query, attribute_level, encode_data_set, syntaxes,
+    AttributeValue, Attributes, DicomFile, Element, Elements, Level, Query, attribute_level,
+    encode_data_set, syntaxes,
 };
 
 use super::answer::Session;
@@ -14,6 +16,7 @@ use super::command::Operation;
 use super::status;
 use super::wire::Broken;
 use crate::archive::Page;
+use crate::limits::IDENTIFIER_ELEMENTS_MAX;
 
 /// Answers between two looks whether the caller lost interest.
 const ANSWERS_BETWEEN_LOOKS: usize = 16;
@@ -22,6 +25,19 @@ const ANSWERS_BETWEEN_LOOKS: usize = 16;
 pub(super) fn identifier(message: &Message, context: &Context) -> Attributes {
     let file = DicomFile::of_data_set(&message.data, &context.syntax);
     Attributes::read_whole(file.elements())
+}
+
+/// Whether [`identifier`] can read all of a data set within its memory limit.
+pub(super) fn is_within_limits(message: &Message, context: &Context) -> bool {
+    fn count(elements: Elements<'_>, depth: usize) -> usize {
+        let nested = |element: Element<'_>| -> usize {
+            let items = element.items().filter(|_| depth < KEPT_DEPTH_MAX);
+            1 + items.map(|item| 1 + count(item, depth + 1)).sum::<usize>()
+        };
+        elements.map(nested).sum()
+    }
+    let file = DicomFile::of_data_set(&message.data, &context.syntax);
+    file.is_complete() && count(file.elements(), 0) <= IDENTIFIER_ELEMENTS_MAX
 }
 
 /// Attributes that say how to answer, not what to look for.

@@ -83,7 +83,7 @@ async fn send_object(
         plain.next().filter(|_| is_plain(&instance.syntax))
     };
     let Some((id, context)) = same.or_else(plain) else { return Ok((None, false)) };
-    let Ok(file) = archive.read(instance).await else { return Ok((None, false)) };
+    let Ok(file) = archive.retrieve(instance).await else { return Ok((None, false)) };
     let at = usize::try_from(instance.data_set_at).unwrap_or(usize::MAX);
     let stored = file.expose().get(at..).unwrap_or_default();
     let recoded;
@@ -123,6 +123,24 @@ fn proposals(kinds: &[Proposal]) -> BTreeSet<Proposal> {
     all
 }
 
+/// All studies of the patients that a retrieval names. An ID that several issuers have assigned
+/// would mix the images of different people, so it is rejected.
+async fn studies_of_patient(
+    (archive, caller): (&Archive, &Caller),
+    query: &Query,
+) -> Result<Vec<String>, ApiError> {
+    let (found, patients) = archive.find_with_patients(caller, query, Page::default()).await?;
+    if found.has_more {
+        return Err(ApiError::new(ErrorCode::QueryLimit, "too many studies: retrieve them by UID"));
+    }
+    let ids: BTreeSet<&str> = found.matches.iter().map(|one| one.text(tags::PATIENT_ID)).collect();
+    if patients.len() > ids.len() {
+        let reason = "several patients have this PatientID: add IssuerOfPatientID";
+        return Err(ApiError::new(ErrorCode::PatientAmbiguous, reason));
+    }
+    Ok(found.matches.iter().map(|one| one.text(tags::STUDY_INSTANCE_UID).to_owned()).collect())
+}
+
 /// The objects that a retrieval is about.
 async fn selected(
     (archive, caller): (&Archive, &Caller),
@@ -143,8 +161,7 @@ async fn selected(
     };
     let mut studies: Vec<String> = owned(tags::STUDY_INSTANCE_UID).into_iter().flatten().collect();
     if studies.is_empty() && !query.values(tags::PATIENT_ID).is_empty() {
-        let found = archive.find(caller, &query, Page::default()).await?.matches;
-        studies = found.iter().map(|one| one.text(tags::STUDY_INSTANCE_UID).to_owned()).collect();
+        studies = studies_of_patient((archive, caller), &query).await?;
     }
     let (mut series, mut instances) = (vec![None], vec![None]);
     if level >= Level::Series {
@@ -155,6 +172,11 @@ async fn selected(
         if studies.is_empty() {
             studies.push(String::new());
         }
+    }
+    let count = studies.len().saturating_mul(series.len()).saturating_mul(instances.len());
+    if count == 0 || count > RETRIEVED_MAX {
+        let reason = "no study, series or object is named, or too many";
+        return Err(ApiError::new(ErrorCode::BadRequest, reason));
     }
     let mut selections = Vec::new();
     for study in &studies {
@@ -167,10 +189,6 @@ async fn selected(
                 });
             }
         }
-    }
-    if selections.is_empty() || selections.len() > RETRIEVED_MAX {
-        let reason = "no study, series or object is named, or too many";
-        return Err(ApiError::new(ErrorCode::BadRequest, reason));
     }
     let found = archive.instances(caller, &selections).await?;
     if found.len() > RETRIEVED_MAX {

@@ -35,11 +35,29 @@ impl Objects for InBucket {
     }
 
     fn get(&self, name: ObjectName, range: Range<u64>) -> ObjectFuture<'_, Bytes> {
-        Box::pin(async move { Ok(self.0.get_range(&within(name), range).await?) })
+        Box::pin(async move {
+            let (name, start) = (within(name), range.start);
+            match self.0.get_range(&name, range).await {
+                Ok(bytes) => Ok(bytes),
+                Err(BucketError::Missing) => Err(ObjectError::Missing),
+                // A store refuses a range past the end of a truncated object.
+                Err(error) => match self.0.look(&name).await {
+                    Ok(entry) if entry.bytes <= start => Ok(Bytes::new()),
+                    Ok(_) | Err(_) => Err(error.into()),
+                },
+            }
+        })
     }
 
     fn delete(&self, name: ObjectName) -> ObjectFuture<'_, ()> {
         Box::pin(async move { Ok(self.0.delete(&within(name)).await?) })
+    }
+
+    fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {
+        Box::pin(async move {
+            let entries = self.0.list_all().await?.into_iter();
+            Ok(entries.filter_map(|entry| ObjectName::parse(entry.name.get(3..)?)).collect())
+        })
     }
 }
 

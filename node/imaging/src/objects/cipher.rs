@@ -72,6 +72,19 @@ impl ObjectKey {
         Ok(content)
     }
 
+    /// Whether a sealed object is exactly what this key made of a content of `length` bytes.
+    pub(crate) fn authenticates(&self, sealed: &[u8], length: u64) -> bool {
+        (0..length).step_by(SEALED_PIECE_BYTES).all(|start| {
+            let piece = Piece::of(&(start..start + 1), length);
+            let part = |range: &Range<u64>| {
+                sealed.get(usize::try_from(range.start).ok()?..usize::try_from(range.end).ok()?)
+            };
+            part(&piece.content).zip(part(&piece.tags)).is_some_and(|(content, tags)| {
+                self.open(&piece, (content.to_vec(), tags), &piece.content).is_ok()
+            })
+        })
+    }
+
     /// Opens pieces: their bytes, their tags, and the range of the content that is wanted.
     pub(crate) fn open(
         &self,

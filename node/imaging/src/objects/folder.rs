@@ -1,9 +1,9 @@
 //! Objects as files of a folder, in 256 folders within.
 
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use node_env::{Disk, DiskError, Offload, OpenMode};
@@ -21,6 +21,8 @@ struct Place {
     path: PathBuf,
     /// Which of the folders within are known to be there.
     made: [AtomicBool; 256],
+    /// Numbers the temporary files.
+    writes: AtomicU64,
 }
 
 impl std::fmt::Debug for Folder {
@@ -34,7 +36,8 @@ impl Folder {
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, path: impl Into<PathBuf>, offload: Offload) -> Self {
         let made = std::array::from_fn(|_| AtomicBool::new(false));
-        Self { place: Arc::new(Place { disk, path: path.into(), made }), offload }
+        let place = Place { disk, path: path.into(), made, writes: AtomicU64::new(0) };
+        Self { place: Arc::new(place), offload }
     }
 
     async fn on_disk<T: Send + 'static>(
@@ -57,25 +60,48 @@ impl Place {
 
     fn put(&self, name: ObjectName, bytes: &[u8]) -> Result<(), DiskError> {
         let (folder, file) = self.within(name);
-        let made = self.made.get(usize::from(name.0[0]));
-        if !made.is_some_and(|made| made.load(Ordering::Acquire)) {
-            self.disk.create_dir(&folder)?;
-            self.disk.sync_dir(&self.path)?;
-            if let Some(parent) = self.path.parent().filter(|parent| !parent.as_os_str().is_empty())
-            {
-                self.disk.sync_dir(parent)?;
+        let made = &self.made[usize::from(name.0[0])];
+        if made.load(Ordering::Acquire) {
+            match self.write(&folder, &file, bytes) {
+                // The folder was removed since.
+                Err(DiskError::NotFound { .. }) => {}
+                written => return written,
             }
-            made.inspect(|made| made.store(true, Ordering::Release));
         }
-        let path = folder.join(file);
-        // What a crash left of an earlier attempt is written over.
-        let file = self.disk.open(&path, OpenMode::CreateOrOpen)?;
+        self.disk.create_dir(&folder)?;
+        self.disk.sync_dir(&self.path)?;
+        if let Some(parent) = self.path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+            self.disk.sync_dir(parent)?;
+        }
+        made.store(true, Ordering::Release);
+        self.write(&folder, &file, bytes)
+    }
+
+    /// A file gets its name only when it is complete, so that a backup never copies part of one.
+    fn write(&self, folder: &Path, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
+        let number = self.writes.fetch_add(1, Ordering::Relaxed);
+        let temporary = folder.join(format!("{name}.{number}.new"));
+        // What a crash left of an earlier attempt is a prefix of the same bytes.
+        let file = self.disk.open(&temporary, OpenMode::CreateOrOpen)?;
         let written = file.write_at(0, bytes).and_then(|()| file.sync_data());
-        if let Err(error) = written {
-            drop(self.disk.remove(&path));
+        if let Err(error) = written.and_then(|()| self.disk.rename(&temporary, &folder.join(name)))
+        {
+            drop(self.disk.remove(&temporary));
             return Err(error);
         }
-        self.disk.sync_dir(&folder)
+        self.disk.sync_dir(folder)
+    }
+
+    fn list(&self) -> Result<Vec<ObjectName>, DiskError> {
+        let mut names = Vec::new();
+        for first in 0..=u8::MAX {
+            match self.disk.list(&self.path.join(hex::encode([first]))) {
+                Ok(files) => names.extend(files.iter().filter_map(|one| ObjectName::parse(one))),
+                Err(DiskError::NotFound { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(names)
     }
 
     fn get(&self, name: ObjectName, range: &Range<u64>) -> Result<Vec<u8>, DiskError> {
@@ -113,6 +139,10 @@ impl Objects for Folder {
 
     fn delete(&self, name: ObjectName) -> ObjectFuture<'_, ()> {
         Box::pin(self.on_disk(move |place| place.delete(name)))
+    }
+
+    fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {
+        Box::pin(self.on_disk(Place::list))
     }
 }
 

@@ -11,15 +11,15 @@ use futures::stream::{self, StreamExt};
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Caller;
 use node_ingest::http::RequestHead;
-use schema_dicom::json::{BulkPlace, to_json};
-use schema_dicom::{DicomFile, encode_file_head, recode, syntaxes};
+use schema_dicom::json::{BulkPlace, to_json_text};
+use schema_dicom::{DicomFile, Elements, encode_file_head, recode, syntaxes};
 use schema_types::error_code::ErrorCode;
 
 use super::Web;
 use super::accept::{Wanted, check_json, not_acceptable, wanted};
 use super::answer::{Answer, AnswerPart, finish, in_parts, whole};
 use super::limits::{HEAD_BYTES, INLINE_BYTES_MAX, READ_AT_ONCE_MAX};
-use crate::archive::{Instance, Selection};
+use crate::archive::{Instance, Selection, not_rewritable};
 use crate::render::is_packed;
 
 const DICOM: &str = "application/dicom";
@@ -27,15 +27,19 @@ const DICOM: &str = "application/dicom";
 /// The UIDs in a path.
 pub(super) type Place = BTreeMap<String, String>;
 
+/// The instances that a path selects.
+pub(super) fn selection(place: &Place) -> Selection {
+    Selection {
+        study: place.get("study").cloned().unwrap_or_default(),
+        series: place.get("series").cloned(),
+        instance: place.get("instance").cloned(),
+    }
+}
+
 impl Web {
     /// The objects at a place that somebody may read, in the order of their numbers.
     pub(super) async fn at(&self, caller: &Caller, place: &Place) -> Answer<Vec<Instance>> {
-        let selection = Selection {
-            study: place.get("study").cloned().unwrap_or_default(),
-            series: place.get("series").cloned(),
-            instance: place.get("instance").cloned(),
-        };
-        let mut found = self.archive.instances(caller, &[selection]).await?;
+        let mut found = self.archive.instances(caller, &[selection(place)]).await?;
         if found.is_empty() {
             return Err(missing());
         }
@@ -132,7 +136,7 @@ fn form(instance: &Instance, syntaxes: &[Option<String>]) -> Answer<Form> {
 }
 
 async fn object(web: &Web, instance: &Instance, syntaxes: &[Option<String>]) -> Answer<Bytes> {
-    let bytes = web.archive.read(instance).await?;
+    let bytes = web.archive.retrieve(instance).await?;
     let form = form(instance, syntaxes)?;
     let file = DicomFile::open(bytes.expose())
         .map_err(|refusal| ApiError::new(refusal.code, refusal.reason))?;
@@ -208,8 +212,27 @@ async fn description(web: &Web, instance: &Instance, base: &str) -> Answer<Strin
         // Pixels stand at the end, and are not told.
         let is_enough = file.cut_in().is_none_or(|tag| tag >= tags::FLOAT_PIXEL_DATA);
         if wanted >= *length || (is_enough && file.elements().any(|one| one.is_cut)) {
-            return Ok(to_json(file.elements(), Some(bulk)).to_string());
+            return header_json(web, instance, &file, bulk);
         }
         wanted = wanted.saturating_mul(8).min(*length);
     }
+}
+
+/// The attributes of a file with the patient's current identity: all of them, or an error.
+fn header_json(
+    web: &Web,
+    instance: &Instance,
+    file: &DicomFile<'_>,
+    bulk: BulkPlace<'_>,
+) -> Answer<String> {
+    let incomplete = || not_acceptable("the header is too large or too deep: retrieve the file");
+    if !file.is_complete() && file.elements().all(|one| one.tag < tags::FLOAT_PIXEL_DATA) {
+        return Err(incomplete());
+    }
+    let Some(coercion) = instance.coercion(file) else {
+        return to_json_text(file.elements(), bulk).ok_or_else(incomplete);
+    };
+    let coerced =
+        coercion.rewrite(file, &web.archive.coercion_time()).ok_or_else(not_rewritable)?;
+    to_json_text(Elements::new(&coerced, file.encoding), bulk).ok_or_else(incomplete)
 }

@@ -207,6 +207,8 @@ fn told(
     let usual: Vec<Tag> = usual.flat_map(|(_, tags)| tags.iter().copied()).collect();
     let is_asked = |tag: Tag| {
         usual.contains(&tag)
+            // Without its issuer a Patient ID may denote two people.
+            || (tag == tags::ISSUER_OF_PATIENT_ID && usual.contains(&tags::PATIENT_ID))
             || question.query.keys.get(tag).is_some()
             || question.more.as_ref().is_none_or(|more| more.contains(&tag))
     };

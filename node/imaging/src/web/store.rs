@@ -1,6 +1,7 @@
 //! STOW-RS (PS3.18 10.5): takes objects as files, or as descriptions in JSON with their bulk data.
 //! Each has its own result.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -21,7 +22,10 @@ use serde_json::{Value, json};
 use super::Web;
 use super::accept::check_json;
 use super::answer::{Answer, finish, json as answer_json};
-use super::limits::{DESCRIBED_PARTS_MAX, PART_BYTES_MAX, STORED_AT_ONCE_MAX};
+use super::limits::{
+    BULK_USES_MAX, DESCRIBED_PARTS_MAX, JSON_BYTES_PER_VALUE_MIN, JSON_VALUES_FREE, PART_BYTES_MAX,
+    STORED_AT_ONCE_MAX,
+};
 use super::multipart::{SentPart, SentParts, parameter};
 use super::retrieve::Place;
 use crate::archive::{SentInstance, StoredInstance};
@@ -80,9 +84,11 @@ async fn stored(storing: Arc<Storing>, body: Body) -> Answer {
         }
         // A single object is a request of one part.
         "application/dicom" => {
-            let line = |text: &'static [u8]| stream::once(async move { Ok(text.into()) });
-            let head = line(b"--one\r\nContent-Type: application/dicom\r\n\r\n");
-            (head.chain(chunks).chain(line(b"\r\n--one--")).boxed(), "one".to_owned())
+            // A fixed boundary could occur in the file, and end it there.
+            let boundary = storing.web.boundary();
+            let line = |text: String| stream::once(async move { Ok(text.into()) });
+            let head = line(format!("--{boundary}\r\nContent-Type: application/dicom\r\n\r\n"));
+            (head.chain(chunks).chain(line(format!("\r\n--{boundary}--"))).boxed(), boundary)
         }
         _ => return Err(unsupported()),
     };
@@ -138,7 +144,7 @@ fn unsupported() -> ApiError {
 async fn keep(storing: &Storing, part: SentPart) -> Outcome {
     let Storing { web, asked, study } = storing;
     let wanted = [tags::SOP_CLASS_UID, tags::SOP_INSTANCE_UID, tags::STUDY_INSTANCE_UID];
-    let said = DicomFile::open(&part.bytes);
+    let said = DicomFile::open_received(&part.bytes);
     let said = said.map(|file| Attributes::read(file.elements(), |tag| wanted.contains(&tag)));
     let said = said.unwrap_or_default();
     let uid = |tag| said.first(tag).to_owned();
@@ -255,23 +261,30 @@ async fn described(parts: &mut SentParts<Chunks>) -> Answer<Vec<SentPart>> {
             matches!(part.media_type.as_str(), "application/dicom+json" | "application/json");
         if is_json { descriptions.push(part) } else { bulk.push(part) }
     }
-    let mut files = Vec::new();
+    let (mut files, bulk_bytes_left) = (Vec::new(), Cell::new(bytes.saturating_mul(BULK_USES_MAX)));
     for description in descriptions {
+        let values = description.bytes.iter().filter(|byte| b",[{".contains(byte)).count();
+        if values > JSON_VALUES_FREE + description.bytes.len() / JSON_BYTES_PER_VALUE_MIN {
+            let reason = "a description has too many values for its size: send the file instead";
+            return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
+        }
         let parsed: Value = serde_json::from_slice(&description.bytes)
             .map_err(|_| ApiError::bad_request("a description is no JSON"))?;
-        let objects = parsed.as_array().cloned().unwrap_or_else(|| vec![parsed]);
-        for object in objects {
-            files.push(file(&object, &bulk)?);
+        for object in parsed.as_array().map_or(std::slice::from_ref(&parsed), Vec::as_slice) {
+            files.push(file(object, &bulk, &bulk_bytes_left)?);
         }
     }
     Ok(files)
 }
 
 /// The file of a described object.
-fn file(object: &Value, bulk: &[SentPart]) -> Answer<SentPart> {
+fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Answer<SentPart> {
     let at = |url: &str| {
         let is_it = |part: &&SentPart| part.location.as_deref() == Some(url);
         let found: Vec<&SentPart> = bulk.iter().filter(is_it).collect();
+        // Past the limit the reference does not resolve, and the request is rejected.
+        let bytes = found.iter().map(|part| part.bytes.len()).sum();
+        bulk_bytes_left.set(bulk_bytes_left.get().checked_sub(bytes)?);
         let is_packed = found.iter().any(|part| is_packed(part));
         match found.as_slice() {
             [] => None,

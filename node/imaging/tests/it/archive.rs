@@ -9,7 +9,7 @@ use schema_types::error_code::ErrorCode;
 
 use super::world::{World, doctor, image};
 
-fn query(level: Level, keys: &[(dicom_core::Tag, &str)]) -> Query {
+pub(crate) fn query(level: Level, keys: &[(dicom_core::Tag, &str)]) -> Query {
     let mut attributes = Attributes::default();
     for (tag, text) in keys {
         attributes.set(*tag, *text);
@@ -17,7 +17,7 @@ fn query(level: Level, keys: &[(dicom_core::Tag, &str)]) -> Query {
     Query { level, keys: attributes, is_fuzzy: false }
 }
 
-fn study(uid: &str) -> Selection {
+pub(crate) fn study(uid: &str) -> Selection {
     Selection { study: uid.to_owned(), ..Selection::default() }
 }
 
@@ -50,7 +50,7 @@ async fn what_is_stored_comes_back_byte_by_byte() {
     assert!(trail.iter().any(|entry| entry.record.action == AuditAction::Create));
 }
 
-fn walk(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
+pub(crate) fn walk(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { walk(&path) } else { vec![path] }).collect()
 }
@@ -158,8 +158,9 @@ async fn a_corrected_object_takes_the_place_of_the_former() {
     assert_eq!(world.archive.read(&found[0]).await.unwrap().expose(), &corrected);
     assert_eq!(walk(world.folder.path()).len(), 2, "the former is kept");
     let cut = corrected[..corrected.len() - 2].to_vec();
-    let stored = world.store(cut).await;
-    assert!(stored.is_repeat && !stored.warning.is_empty(), "a damaged one replaces nothing");
+    let refused = world.try_to_store(cut).await.unwrap_err();
+    assert_eq!(refused.code, ErrorCode::FileCut, "a truncated file replaces nothing");
+    assert_eq!(world.quarantined().await.len(), 1);
 }
 
 #[tokio::test]

@@ -7,7 +7,10 @@
 mod archive;
 mod bucket;
 mod corpus;
+mod durability;
+mod identity;
 mod pixels;
+mod rejections;
 mod scu;
 mod services;
 mod steps;

@@ -18,18 +18,18 @@ use tower::ServiceExt;
 
 use super::world::{World, doctor, image};
 
-const IMAGE: &str = "/dicom-web/studies/1.2.3/series/1.2.3.1/instances/1.2.3.1.1";
+pub(crate) const IMAGE: &str = "/dicom-web/studies/1.2.3/series/1.2.3.1/instances/1.2.3.1.1";
 const PARTS: (&str, &str) =
     ("content-type", "multipart/related; type=\"application/dicom\"; boundary=b");
 
-struct Answer {
+pub(crate) struct Answer {
     status: u16,
     headers: HeaderMap,
-    bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
 }
 
 impl Answer {
-    fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.bytes).unwrap_or(Value::Null)
     }
 
@@ -38,7 +38,7 @@ impl Answer {
     }
 
     #[track_caller]
-    fn expect(self, status: u16) -> Self {
+    pub(crate) fn expect(self, status: u16) -> Self {
         let text = String::from_utf8_lossy(&self.bytes);
         assert_eq!(self.status, status, "{}", text.chars().take(2_000).collect::<String>());
         self
@@ -63,17 +63,17 @@ impl Answer {
     }
 }
 
-struct Client(Router);
+pub(crate) struct Client(Router);
 
 impl Client {
-    fn new(world: &World) -> Self {
+    pub(crate) fn new(world: &World) -> Self {
         let mut status = NodeStatus::new("test".to_owned(), world.gateway.runtime.now());
         status.more_paths.push(web::paths(world.archive.clone()));
         status.browser_apps = ["https://viewer.example".to_owned()].into();
         Self(router(world.gateway.clone(), status))
     }
 
-    async fn send(
+    pub(crate) async fn send(
         &self,
         (method, path): (&str, &str),
         headers: &[(&str, &str)],
@@ -89,7 +89,7 @@ impl Client {
         Answer { status, headers, bytes }
     }
 
-    async fn get(&self, path: &str, accept: &str) -> Answer {
+    pub(crate) async fn get(&self, path: &str, accept: &str) -> Answer {
         self.send(("GET", path), &[("accept", accept)], Body::empty()).await
     }
 

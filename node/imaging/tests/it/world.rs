@@ -17,6 +17,7 @@ use node_env::fake::{ManualClock, SeededRng};
 use node_env::real::RealDisk;
 use node_env::{Clock, Offload, Rng};
 use node_imaging::objects::Folder;
+use node_imaging::verify::{Difference, DifferenceKind};
 use node_imaging::{Archive, SentInstance, StoredInstance};
 use node_ingest::error::ApiError;
 use node_ingest::gateway::{Caller, Gateway};
@@ -130,6 +131,14 @@ impl World {
     pub(crate) async fn quarantined(&self) -> Vec<QuarantineRecord> {
         let snapshot = self.gateway.runtime.snapshot().await.unwrap();
         quarantine::list(&*snapshot, None, 1_000).await.unwrap().0
+    }
+
+    /// What reconciliation finds, and whether it is repaired.
+    pub(crate) async fn differences(&self, repair: bool) -> Vec<(DifferenceKind, bool)> {
+        let mut found = Vec::new();
+        let mut report = |one: Difference| found.push((one.kind, one.is_repaired));
+        self.archive.verify(repair, &mut report).await.unwrap();
+        found
     }
 
     /// Stores a resource; gives the status.

@@ -123,6 +123,7 @@ async fn erase(
     let posted = posted(app, asked, body).await?;
     let patient = lookup::patient(app, asked, id, ERASE).await?;
     let gateway = &app.gateway;
+    Box::pin(crate::foreign::images_follow_patient(gateway, &patient)).await?;
     let wanted = (patient.clone(), Command::Erase);
     let answered = command::<Patient>(gateway, asked, &posted, wanted.0, wanted.1).await?;
     let snapshot = gateway.runtime.snapshot().await?;

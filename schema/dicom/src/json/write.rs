@@ -1,5 +1,7 @@
 //! From a data set to its JSON.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use dicom_core::{Tag, VR};
@@ -35,6 +37,56 @@ struct Context<'a> {
     depth: usize,
 }
 
+impl Context<'_> {
+    /// Takes over what an element says about the following ones.
+    fn note(&mut self, element: &Element<'_>) {
+        match element.tag {
+            tags::SPECIFIC_CHARACTER_SET => {
+                self.charsets = Charsets::of(&String::from_utf8_lossy(element.value));
+            }
+            tags::PIXEL_REPRESENTATION => self.is_signed = element.value.contains(&1),
+            _ => {}
+        }
+    }
+}
+
+/// Like [`to_json`], as text. No tree is built, which for a data set of many small elements would
+/// take sixty times its size. `None` if sequences are nested too deeply.
+#[must_use]
+pub fn to_json_text(elements: Elements<'_>, bulk: BulkPlace<'_>) -> Option<String> {
+    let (bulk, charsets) = (Some(bulk), Charsets::default());
+    attributes_text(elements, Context { bulk, charsets, is_signed: false, depth: 0 }, "")
+}
+
+fn attributes_text(elements: Elements<'_>, mut context: Context<'_>, path: &str) -> Option<String> {
+    if context.depth > DEPTH_MAX {
+        return None;
+    }
+    let mut members = BTreeMap::new();
+    for mut element in elements {
+        if element.tag.1 == 0 || element.tag == tags::DATA_SET_TRAILING_PADDING {
+            continue;
+        }
+        context.note(&element);
+        element.vr = settled_vr(&element, context.is_signed);
+        let place = format!("{path}{}", tag_text(element.tag));
+        let mut text = format!("\"{}\":{{\"vr\":\"{}\"", tag_text(element.tag), element.vr);
+        if element.vr == VR::SQ {
+            let inner = Context { depth: context.depth + 1, ..context };
+            for (at, item) in element.items().enumerate() {
+                text.push_str(if at == 0 { ",\"Value\":[" } else { "," });
+                text.push_str(&attributes_text(item, inner, &format!("{place}/{at}/"))?);
+            }
+            text.extend(element.items().next().map(|_| ']'));
+        } else if let Some((name, value)) = content(&element, context, &place) {
+            text = format!("{text},\"{name}\":{value}");
+        }
+        text.push('}');
+        members.insert(element.tag, text.into_boxed_str());
+    }
+    Some(format!("{{{}}}", members.into_values().collect::<Vec<_>>().join(",")))
+}
+
 /// A data set as JSON. Without a place for long values they are written out, except for pixels.
 #[must_use]
 pub fn to_json(elements: Elements<'_>, bulk: Option<BulkPlace<'_>>) -> Value {
@@ -52,13 +104,7 @@ fn attributes(elements: Elements<'_>, mut context: Context<'_>, path: &str) -> V
         if tag.1 == 0 || tag == tags::DATA_SET_TRAILING_PADDING {
             continue;
         }
-        match tag {
-            tags::SPECIFIC_CHARACTER_SET => {
-                context.charsets = Charsets::of(&String::from_utf8_lossy(element.value));
-            }
-            tags::PIXEL_REPRESENTATION => context.is_signed = element.value.contains(&1),
-            _ => {}
-        }
+        context.note(&element);
         is_sorted &= last < tag;
         last = tag;
         let vr = settled_vr(&element, context.is_signed);
@@ -98,8 +144,13 @@ fn content(
         element.tag,
         tags::PIXEL_DATA | tags::FLOAT_PIXEL_DATA | tags::DOUBLE_FLOAT_PIXEL_DATA
     );
+    // Only Implicit VR can have a longer value of the other kinds.
+    let inline_max = |bulk: BulkPlace<'_>| match may_be_bulk(vr) {
+        true => bulk.inline_bytes_max,
+        false => bulk.inline_bytes_max.max(usize::from(u16::MAX)),
+    };
     match context.bulk {
-        Some(bulk) if is_pixels || (may_be_bulk(vr) && bytes.len() > bulk.inline_bytes_max) => {
+        Some(bulk) if is_pixels || bytes.len() > inline_max(bulk) => {
             return Some(("BulkDataURI", Value::from(format!("{}/{place}", bulk.url))));
         }
         None if is_pixels => return None,

@@ -1,0 +1,184 @@
+//! Decides whether a received instance may be stored, and under which patient (ID-1). The first
+//! instance of a study creates its ImagingStudy, and the Patient if there is none.
+
+use bytes::Bytes;
+use dicom_dictionary_std::tags;
+use node_ingest::error::ApiError;
+use node_ingest::foreign::{self, ForeignFile};
+use node_ingest::gateway::Caller;
+use schema_dicom::{
+    Attributes, Level, SeriesContent, StudyContent, encode_data_set, encode_file_head, patient,
+    study_part, syntaxes,
+};
+use schema_drafts::{Format, Reading};
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::EntityId;
+
+use super::Archive;
+use super::filing::FiledStudy;
+use super::put::Arriving;
+use crate::index::{self, InstanceRow, Reason, StudyRecord};
+use crate::limits::STUDY_INSTANCES_MAX;
+
+/// An instance that may be stored.
+pub(super) struct Admission {
+    pub(super) study: FiledStudy,
+    /// The stored instance with the same UID in this study.
+    pub(super) existing: Option<InstanceRow>,
+    /// The owner of the rejection row that storing this instance reverts.
+    pub(super) reinstates: Option<EntityId>,
+}
+
+impl Archive {
+    /// Checks an instance against rejections and against the patient of its study.
+    pub(super) async fn admit(
+        &self,
+        caller: &Caller,
+        arriving: &Arriving,
+    ) -> Result<Admission, ApiError> {
+        let (tenant, at) = (&self.gateway.tenant, &arriving.at);
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let existing = index::instance_in_study(&*snapshot, tenant, at).await?;
+        let is_resend = existing.as_ref().is_some_and(|one| one.record.digest == arriving.digest.0);
+        let rejected = index::rejections(&*snapshot, tenant, (&at.study, Some(&at.instance)));
+        let rejected = rejected.await?.into_values().next();
+        let rejected = rejected.filter(|(_, rejection)| !rejection.reason.is_note());
+        let reinstates = match rejected.map(|(owner, rejection)| (owner, rejection.reason)) {
+            None => None,
+            // IOCM requires that an expired instance can be archived again.
+            Some((owner, Reason::RetentionExpired)) => Some(owner),
+            // Whether it is a correction of the deleted instance is seen from its content.
+            Some((owner, Reason::Deleted)) if !is_resend => Some(owner),
+            Some((_, reason)) => return Err(rejected_error(reason)),
+        };
+        let study = match self.study(&*snapshot, &at.study).await? {
+            Some(study) => study,
+            None => Box::pin(self.create_study(caller, arriving)).await?,
+        };
+        if study.is_retracted {
+            let reason = "the study was retracted: revert that, then send the instance again";
+            return Err(ApiError::new(ErrorCode::DicomRejected, reason));
+        }
+        // The same bytes passed the identity decision before, and the study may have moved since.
+        if !is_resend {
+            self.check_patient(arriving, &study).await?;
+        }
+        let count = study.record.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES);
+        if existing.is_none() && count.parse().is_ok_and(|n: usize| n >= STUDY_INSTANCES_MAX) {
+            let reason = format!("a study has at most {STUDY_INSTANCES_MAX} instances");
+            return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
+        }
+        Ok(Admission { study, existing, reinstates })
+    }
+
+    /// Rejects an instance unless the identity decision finds the patient of the study.
+    async fn check_patient(&self, arriving: &Arriving, study: &FiledStudy) -> Result<(), ApiError> {
+        if let Some(found) = self.identify(arriving).await? {
+            let snapshot = self.gateway.runtime.snapshot().await?;
+            let expected = self.survivor(&*snapshot, &study.patient).await?;
+            if self.survivor(&*snapshot, &found).await? == expected {
+                return Ok(());
+            }
+        }
+        let reason = "the study is filed under another patient than this instance names";
+        Err(ApiError::new(ErrorCode::FilePerson, reason))
+    }
+
+    /// The shared identity decision for the patient attributes of an instance.
+    async fn identify(&self, arriving: &Arriving) -> Result<Option<EntityId>, ApiError> {
+        let reading = Reading {
+            source: arriving.source.as_str(),
+            received_at: self.gateway.runtime.now(),
+            east_seconds: &|_| 0,
+        };
+        let patient = patient(&arriving.content.attributes, &reading, &arriving.issuer);
+        foreign::person(&self.gateway, ("PatientID (0010,0020)", &patient)).await
+    }
+
+    async fn create_study(
+        &self,
+        caller: &Caller,
+        arriving: &Arriving,
+    ) -> Result<FiledStudy, ApiError> {
+        let (runtime, uid) = (&self.gateway.runtime, arriving.at.study.as_str());
+        let _alone = self.growing.admission(uid).await;
+        if let Some(study) = self.study(&*runtime.snapshot().await?, uid).await? {
+            return Ok(study);
+        }
+        // Before the header is stored, so that a conflict quarantines only the complete file.
+        self.identify(arriving).await?;
+        let series = SeriesContent {
+            attributes: arriving.content.of(&[Level::Series]),
+            instances: vec![arriving.content.of(&[Level::Instance])],
+            instance_count: 1,
+        };
+        let attributes = arriving.content.of(&[Level::Patient, Level::Study]);
+        let content = StudyContent { attributes, series: vec![series] };
+        let (owner, resource) = self.create_resources(caller, arriving, &content).await?;
+        let record = StudyRecord {
+            attributes: content.attributes,
+            resource,
+            source: arriving.source.as_str().to_owned(),
+            issuer: arriving.issuer.clone(),
+        };
+        let mut rows = index::study_rows(&owner, uid, &record)?;
+        // If the instance is never stored, the ImagingStudy must stop listing it.
+        rows.push(index::news_row(&owner, uid, runtime.now().unix_micros())?);
+        let what = (AuditAction::Create, "dicom-store study", AuditOutcome::Done);
+        let draft = self.gateway.draft(caller, &self.question(), owner.clone(), what);
+        runtime.record(draft, rows).await?;
+        self.filed(&*runtime.snapshot().await?, uid, (owner, record)).await
+    }
+
+    /// Stores the ImagingStudy and any new Patient; returns the patient and the study's id.
+    async fn create_resources(
+        &self,
+        caller: &Caller,
+        arriving: &Arriving,
+        study: &StudyContent,
+    ) -> Result<(EntityId, String), ApiError> {
+        let (gateway, source) = (&self.gateway, arriving.source.clone());
+        let zone = gateway.limits.zone();
+        let reading = Reading {
+            source: arriving.source.as_str(),
+            received_at: gateway.runtime.now(),
+            east_seconds: &|local| zone.east_seconds_at(local),
+        };
+        let part = study_part(study, &reading, &arriving.issuer);
+        let bytes = Bytes::from(header_file(&arriving.content.attributes));
+        let file = ForeignFile { format: Format::Dicom, source, bytes, patient: None };
+        let taken = Box::pin(foreign::take_parts(gateway, caller, &file, vec![part])).await?;
+        let id = |kind: &str| {
+            let mut references = taken.resources.iter().map(|one| one.reference.as_str());
+            references.find_map(|one| one.strip_prefix(kind)).map(str::to_owned)
+        };
+        match (id("Patient/"), id("ImagingStudy/")) {
+            (Some(patient), Some(study)) => Ok((gateway.patient(&patient), study)),
+            _ => {
+                let left = taken.left.first();
+                let reason = left.map_or("the patient cannot be identified", |left| &left.reason);
+                Err(ApiError::new(ErrorCode::FilePerson, reason))
+            }
+        }
+    }
+}
+
+pub(super) fn rejected_error(reason: Reason) -> ApiError {
+    let reason = format!(
+        "the instance was rejected ({}): restore it, or send a replacement with a new UID",
+        reason.as_str()
+    );
+    ApiError::new(ErrorCode::DicomRejected, reason)
+}
+
+/// The indexed attributes as a file: the source message of a new ImagingStudy. It names no series,
+/// so it can never be stored in place of the image.
+fn header_file(attributes: &Attributes) -> Vec<u8> {
+    let class = attributes.first(tags::SOP_CLASS_UID);
+    let instance = attributes.first(tags::SOP_INSTANCE_UID);
+    let mut file = encode_file_head(class, instance, syntaxes::EXPLICIT_LITTLE);
+    let header = attributes.only(|tag| tag != tags::SERIES_INSTANCE_UID);
+    file.append(&mut encode_data_set(&header, true));
+    file
+}

@@ -1,0 +1,260 @@
+//! Rejects, deletes and restores instances. No file is removed: a rejected instance is hidden, and
+//! is destroyed only with its patient (KEY-1).
+
+use actors_patient::Patient;
+use actors_store::{Mutation, Snapshot};
+use node_ingest::error::ApiError;
+use node_ingest::gateway::Caller;
+use schema_dicom::{RejectionNote, RejectionTitle};
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::EntityId;
+
+use super::access::Sight;
+use super::filing::FiledStudy;
+use super::{Archive, Selection};
+use crate::index::{self, Address, Reason, Rejection};
+use crate::limits::{REJECTIONS_PER_TRANSACTION_MAX, STUDY_INSTANCES_MAX};
+
+const REJECT: &str = "dicom-reject";
+
+/// A rejected or deleted instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RejectedInstance {
+    /// Series Instance UID; empty if the instance has not been received.
+    pub series: String,
+    /// SOP Instance UID.
+    pub instance: String,
+    /// `quality`, `patient-safety`, `incorrect-worklist-entry`, `retention-expired` or `deleted`.
+    pub reason: &'static str,
+    /// SOP Instance UID of the rejection note; empty for a deletion.
+    pub note: String,
+    /// Time of the rejection, in microseconds since 1970.
+    pub at: i64,
+}
+
+impl Archive {
+    /// Deletes a study, a series or an instance, reversibly. Returns the number of instances.
+    ///
+    /// # Errors
+    /// `MED-FHIR-006` when there is nothing that the caller may delete; access and store errors.
+    pub async fn delete(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
+        let what = (AuditAction::Delete, "dicom-delete");
+        let study = self.study_to_change(caller, selection, what).await?;
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let found = index::instances(&*snapshot, &self.gateway.tenant, selection.uids()).await?;
+        let at = self.gateway.runtime.now().unix_micros();
+        let rejection = Rejection { reason: Reason::Deleted, note: String::new(), at };
+        let rows = found.iter().map(|one| {
+            index::rejection_row(&study.patient, (&study.uid, &one.at.instance), &rejection)
+        });
+        self.change(caller, (&study, what), rows.collect::<Result<_, _>>()?).await
+    }
+
+    /// Reverts the deletions and rejections within a selection. Returns the number of instances.
+    ///
+    /// # Errors
+    /// As [`Archive::delete`].
+    pub async fn restore(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
+        let what = (AuditAction::Update, "dicom-restore");
+        let study = self.study_to_change(caller, selection, what).await?;
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let rejected = self.rejected_within(&*snapshot, selection).await?.into_iter();
+        let rows = rejected
+            .map(|(owner, one)| index::clear_rejection(&owner, (&study.uid, &one.instance)));
+        self.change(caller, (&study, what), rows.collect()).await
+    }
+
+    /// Lists the deleted and rejected instances within a selection. The access is audited.
+    ///
+    /// # Errors
+    /// `MED-FHIR-006` when the caller may read no such study; access and store errors.
+    pub async fn rejected(
+        &self,
+        caller: &Caller,
+        selection: &Selection,
+    ) -> Result<Vec<RejectedInstance>, ApiError> {
+        const OPERATION: &str = "dicom-find";
+        self.check(caller, (AuditAction::Read, OPERATION)).await?;
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let study = self.study(&*snapshot, &selection.study).await?.ok_or_else(not_found)?;
+        let mut sight = Sight::new(self, caller, OPERATION);
+        sight.patient(&*snapshot, &study).await?.ok_or_else(not_found)?;
+        let rejected = self.rejected_within(&*snapshot, selection).await?;
+        self.audit_all(caller, &[study.patient], OPERATION).await?;
+        Ok(rejected.into_iter().map(|(_, one)| one).collect())
+    }
+
+    async fn rejected_within(
+        &self,
+        snapshot: &dyn Snapshot,
+        selection: &Selection,
+    ) -> Result<Vec<(EntityId, RejectedInstance)>, ApiError> {
+        let (tenant, (study, series, instance)) = (&self.gateway.tenant, selection.uids());
+        let stored = index::stored_instances(snapshot, tenant, selection.uids()).await?;
+        let series_of: std::collections::BTreeMap<String, String> =
+            stored.into_iter().map(|one| (one.at.instance, one.at.series)).collect();
+        let rejections = index::rejections(snapshot, tenant, (study, instance)).await?;
+        let selected = rejections.into_iter().filter(|(uid, (_, rejection))| {
+            let is_within = series.is_none() || instance.is_some() || series_of.contains_key(uid);
+            is_within && !rejection.reason.is_note()
+        });
+        let listed = selected.map(|(instance, (owner, Rejection { reason, note, at }))| {
+            let series = series_of.get(&instance).cloned().unwrap_or_default();
+            (owner, RejectedInstance { series, instance, reason: reason.as_str(), note, at })
+        });
+        Ok(listed.collect())
+    }
+
+    /// The study of a selection, if the caller may see and change it. A denial is audited.
+    async fn study_to_change(
+        &self,
+        caller: &Caller,
+        selection: &Selection,
+        (action, operation): (AuditAction, &'static str),
+    ) -> Result<FiledStudy, ApiError> {
+        self.check(caller, (action, operation)).await?;
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let study = self.study(&*snapshot, &selection.study).await?.ok_or_else(not_found)?;
+        let mut sight = Sight::new(self, caller, operation);
+        let is_visible = sight.patient(&*snapshot, &study).await?.is_some();
+        if is_visible && self.gateway.is_allowed(caller, action, (&study.patient, operation)) {
+            return Ok(study);
+        }
+        let denied = (action, operation, AuditOutcome::Denied(ErrorCode::AccessDenied));
+        self.audit(caller, study.patient, denied).await?;
+        Err(not_found())
+    }
+
+    /// Commits rejection rows and updates the ImagingStudy; returns their number.
+    async fn change(
+        &self,
+        caller: &Caller,
+        (study, what): (&FiledStudy, (AuditAction, &str)),
+        rows: Vec<Mutation>,
+    ) -> Result<usize, ApiError> {
+        if rows.is_empty() {
+            return Err(not_found());
+        }
+        self.write_rejections(caller, (&study.patient, &study.uid), what, &rows).await?;
+        Box::pin(self.refresh_now(&study.uid)).await;
+        Ok(rows.len())
+    }
+
+    async fn write_rejections(
+        &self,
+        caller: &Caller,
+        (patient, study): (&EntityId, &str),
+        (action, operation): (AuditAction, &str),
+        rows: &[Mutation],
+    ) -> Result<(), ApiError> {
+        let runtime = &self.gateway.runtime;
+        for rows in rows.chunks(REJECTIONS_PER_TRANSACTION_MAX) {
+            let mut rows = rows.to_vec();
+            rows.push(index::news_row(patient, study, runtime.now().unix_micros())?);
+            let what = (action, operation, AuditOutcome::Done);
+            let draft = self.gateway.draft(caller, &self.question(), patient.clone(), what);
+            runtime.record(draft, rows).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the sender of a note may delete, and that the note concerns one patient only.
+    pub(crate) async fn check_note(
+        &self,
+        caller: &Caller,
+        own: &FiledStudy,
+        note: &RejectionNote,
+    ) -> Result<(), ApiError> {
+        self.check(caller, (AuditAction::Delete, REJECT)).await?;
+        let (runtime, asking) = (&self.gateway.runtime, caller.asking());
+        let snapshot = runtime.snapshot().await?;
+        let patient = self.survivor(&*snapshot, &own.patient).await?;
+        let loaded = runtime.known_state::<Patient>(&*snapshot, &patient).await?;
+        // A sending system reads no record. A user who can read some must be able to read this one.
+        let directory = self.gateway.directory("ImagingStudy");
+        let reads = self.gateway.is_allowed(caller, AuditAction::Read, (&directory, REJECT));
+        let is_hidden =
+            reads && !runtime.may_read::<Patient>(asking, (&patient, &loaded.state), REJECT);
+        if is_hidden || !self.gateway.is_allowed(caller, AuditAction::Delete, (&patient, REJECT)) {
+            let code = ErrorCode::AccessDenied;
+            let denied = (AuditAction::Delete, REJECT, AuditOutcome::Denied(code));
+            self.audit(caller, patient, denied).await?;
+            return Err(ApiError::new(code, "no policy allows this"));
+        }
+        for (uid, instances) in &note.instances {
+            if instances.len() > STUDY_INSTANCES_MAX {
+                let reason = format!("a study has at most {STUDY_INSTANCES_MAX} instances");
+                return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
+            }
+            let other = if *uid == own.uid { None } else { self.study(&*snapshot, uid).await? };
+            let is_same_patient = match other {
+                Some(other) => self.survivor(&*snapshot, &other.patient).await? == patient,
+                None => *uid == own.uid,
+            };
+            if !is_same_patient {
+                let reason =
+                    "the rejection note references a study that this patient does not have";
+                return Err(ApiError::new(ErrorCode::FilePerson, reason));
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies a stored note, once: a resend does not undo a restore. The note's own row is written
+    /// last and marks it as applied.
+    pub(crate) async fn apply_note(
+        &self,
+        caller: &Caller,
+        own: &FiledStudy,
+        (at, note): (&Address, &RejectionNote),
+    ) -> Result<(), ApiError> {
+        let (runtime, tenant) = (&self.gateway.runtime, &self.gateway.tenant);
+        if self.is_applied(&*runtime.snapshot().await?, at).await? {
+            return Ok(());
+        }
+        let is_quality = note.title == RejectionTitle::Quality;
+        let (what, now) = ((AuditAction::Delete, REJECT), runtime.now().unix_micros());
+        let rejection = Rejection { reason: note.title.into(), note: at.instance.clone(), at: now };
+        let hides = !(is_quality && self.options.shows_rejected_for_quality);
+        for (uid, instances) in note.instances.iter().filter(|_| hides) {
+            let snapshot = runtime.snapshot().await?;
+            let Some(study) = self.study(&*snapshot, uid).await? else { continue };
+            let (earlier, mut rows) = (index::rejections(&*snapshot, tenant, (uid, None)), vec![]);
+            let earlier = earlier.await?;
+            for instance in instances {
+                let earlier = earlier.get(instance);
+                if earlier
+                    .is_none_or(|(_, one)| one.reason.strictness() < rejection.reason.strictness())
+                {
+                    let owner = earlier.map_or(&study.patient, |(owner, _)| owner);
+                    rows.push(index::rejection_row(owner, (uid, instance), &rejection)?);
+                }
+            }
+            self.write_rejections(caller, (&study.patient, uid), what, &rows).await?;
+            if *uid != own.uid {
+                Box::pin(self.refresh_now(uid)).await;
+            }
+        }
+        let reason = if is_quality { Reason::VisibleNote } else { Reason::HiddenNote };
+        let applied = Rejection { reason, ..rejection };
+        let row = index::rejection_row(&own.patient, (&own.uid, &at.instance), &applied)?;
+        self.write_rejections(caller, (&own.patient, &own.uid), what, &[row]).await?;
+        Box::pin(self.refresh_now(&own.uid)).await;
+        Ok(())
+    }
+
+    /// Whether a stored rejection note has taken effect, or was itself rejected.
+    pub(crate) async fn is_applied(
+        &self,
+        snapshot: &dyn Snapshot,
+        note: &Address,
+    ) -> Result<bool, ApiError> {
+        let instance = (note.study.as_str(), Some(note.instance.as_str()));
+        Ok(!index::rejections(snapshot, &self.gateway.tenant, instance).await?.is_empty())
+    }
+}
+
+fn not_found() -> ApiError {
+    ApiError::new(ErrorCode::FhirNotFound, "there are no such images")
+}

@@ -1,0 +1,129 @@
+//! Copies image files for backups and restores. Files stay encrypted; the index of the same backup
+//! says which must be there, and has the keys by which each is verified.
+
+use std::collections::BTreeSet;
+
+use actors_runtime::SubmitError;
+use actors_store::Snapshot;
+use futures::stream::{self, StreamExt as _};
+
+use crate::index::{IndexedFile, InstanceRecord, Scan};
+use crate::limits::{FILES_COPIED_AT_ONCE_MAX, INSTANCE_BYTES_MAX};
+use crate::objects::{ObjectError, ObjectName, Objects, Piece};
+
+/// The result of [`copy_images`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CopiedImages {
+    /// Files that are at the destination and were verified there.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// Instances whose file is missing or corrupt at the source.
+    pub missing: u64,
+    /// The same for replaced versions and for rejected or deleted instances.
+    pub missing_inactive: u64,
+}
+
+/// Why images could not be copied.
+#[derive(Debug, thiserror::Error)]
+pub enum CopyError {
+    /// The index cannot be read.
+    #[error("the image index cannot be read: {0}")]
+    Index(#[from] SubmitError),
+    /// The source or the destination cannot be used.
+    #[error(transparent)]
+    Objects(#[from] ObjectError),
+}
+
+/// Makes sure that `to` has an intact file for everything in the index, copying from `from` where
+/// it has none. Files of erased patients are not copied.
+///
+/// # Errors
+/// [`CopyError`]. A file that is missing or corrupt at the source is counted instead.
+pub async fn copy_images(
+    index: &dyn Snapshot,
+    from: &dyn Objects,
+    to: &dyn Objects,
+) -> Result<CopiedImages, CopyError> {
+    let mut copied = CopiedImages::default();
+    for mut scan in [Scan::instances(), Scan::replaced_instances()] {
+        while !scan.is_done() {
+            let files = scan.next_files(index).await?.into_iter();
+            let copies = files.map(|file| copy_file(file, from, to)).collect::<Vec<_>>();
+            let mut copies = stream::iter(copies).buffer_unordered(FILES_COPIED_AT_ONCE_MAX);
+            while let Some(result) = copies.next().await {
+                match result? {
+                    (file, true) => {
+                        copied.files += 1;
+                        copied.bytes += file.record.length;
+                    }
+                    (file, false) if file.is_current => copied.missing += 1,
+                    (_, false) => copied.missing_inactive += 1,
+                }
+            }
+        }
+    }
+    Ok(copied)
+}
+
+/// Returns whether the destination has the file afterwards.
+async fn copy_file(
+    file: IndexedFile,
+    from: &dyn Objects,
+    to: &dyn Objects,
+) -> Result<(IndexedFile, bool), ObjectError> {
+    if read_intact(to, &file.record).await?.is_some() {
+        return Ok((file, true));
+    }
+    let Some(sealed) = read_intact(from, &file.record).await? else { return Ok((file, false)) };
+    to.put(file.record.object(), sealed).await?;
+    read_intact(to, &file.record).await?.ok_or(ObjectError::Damaged)?;
+    Ok((file, true))
+}
+
+/// An encrypted file, if it is there and every piece of it authenticates.
+async fn read_intact(
+    objects: &dyn Objects,
+    record: &InstanceRecord,
+) -> Result<Option<bytes::Bytes>, ObjectError> {
+    let end = Piece::of(&(0..record.length), record.length).tags.end;
+    match objects.get(record.object(), 0..end).await {
+        Ok(sealed) => Ok(record.key.authenticates(&sealed, record.length).then_some(sealed)),
+        Err(ObjectError::Missing | ObjectError::Damaged) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Copies new files to a followed backup. It works by listing, because the backup's index is only
+/// readable after its log has been replayed; a restore verifies the files.
+#[derive(Debug, Default)]
+pub struct Mirror {
+    /// The files of the destination, once it has been listed.
+    copied: Option<BTreeSet<ObjectName>>,
+}
+
+impl Mirror {
+    /// Copies the files that the destination lacks; returns their number.
+    ///
+    /// # Errors
+    /// When the source or the destination cannot be used. The next call continues.
+    pub async fn update(
+        &mut self,
+        from: &dyn Objects,
+        to: &dyn Objects,
+    ) -> Result<u64, ObjectError> {
+        let copied = match &mut self.copied {
+            Some(copied) => copied,
+            empty => empty.insert(to.list().await?.into_iter().collect()),
+        };
+        let mut count = 0;
+        for name in from.list().await? {
+            if !copied.contains(&name) {
+                to.put(name, from.get(name, 0..2 * INSTANCE_BYTES_MAX as u64).await?).await?;
+                copied.insert(name);
+                count += 1;
+            }
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,121 @@
+//! Rejections: rows that hide instances from every query and retrieval. The instance's own row and
+//! file are untouched, so a rejection can precede its instance and is reverted by clearing it.
+
+use std::collections::BTreeMap;
+
+use actors_runtime::SubmitError;
+use actors_store::{Mutation, Snapshot};
+use bytes::Bytes;
+use schema_dicom::RejectionTitle;
+use schema_types::ids::{EntityId, TenantId};
+use serde::{Deserialize, Serialize};
+
+use super::{REJECTION, all_rows, decode, index, of, parse, set};
+
+/// Why an instance is hidden. The order of the variants is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Reason {
+    Quality,
+    PatientSafety,
+    IncorrectWorklistEntry,
+    RetentionExpired,
+    /// DICOMweb DELETE.
+    Deleted,
+    /// The instance is a rejection note that has been applied, and that IOCM hides.
+    HiddenNote,
+    /// The instance is a rejection note that has been applied, and that IOCM keeps available.
+    VisibleNote,
+}
+
+impl From<RejectionTitle> for Reason {
+    fn from(title: RejectionTitle) -> Self {
+        match title {
+            RejectionTitle::Quality => Self::Quality,
+            RejectionTitle::PatientSafety => Self::PatientSafety,
+            RejectionTitle::IncorrectWorklistEntry => Self::IncorrectWorklistEntry,
+            RejectionTitle::RetentionExpired => Self::RetentionExpired,
+        }
+    }
+}
+
+impl Reason {
+    pub(crate) const fn is_note(self) -> bool {
+        matches!(self, Self::HiddenNote | Self::VisibleNote)
+    }
+
+    pub(crate) const fn hides(self) -> bool {
+        !matches!(self, Self::VisibleNote)
+    }
+
+    /// A rejection is replaced only by a stricter one, so that a later note cannot open the way
+    /// for an instance that was rejected for patient safety.
+    pub(crate) const fn strictness(self) -> u8 {
+        match self {
+            Self::VisibleNote => 0,
+            Self::RetentionExpired => 1,
+            Self::Deleted => 2,
+            Self::Quality => 3,
+            Self::IncorrectWorklistEntry | Self::PatientSafety => 4,
+            Self::HiddenNote => 5,
+        }
+    }
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Quality => "quality",
+            Self::PatientSafety => "patient-safety",
+            Self::IncorrectWorklistEntry => "incorrect-worklist-entry",
+            Self::RetentionExpired => "retention-expired",
+            Self::Deleted => "deleted",
+            Self::HiddenNote | Self::VisibleNote => "rejection-note",
+        }
+    }
+}
+
+/// A rejection of one instance.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Rejection {
+    pub(crate) reason: Reason,
+    /// SOP Instance UID of the rejection note; empty for a deletion.
+    pub(crate) note: String,
+    /// Microseconds since 1970.
+    pub(crate) at: i64,
+}
+
+/// Rejections by SOP Instance UID, each with the patient whose row it is.
+pub(crate) type Rejections = BTreeMap<String, (EntityId, Rejection)>;
+
+fn key(owner: &EntityId, (study, instance): (&str, &str)) -> Bytes {
+    of(index(REJECTION, owner.tenant()).text(study).text(instance), owner)
+}
+
+/// The row of a rejection.
+pub(crate) fn rejection_row(
+    owner: &EntityId,
+    instance: (&str, &str),
+    rejection: &Rejection,
+) -> Result<Mutation, SubmitError> {
+    set(key(owner, instance), rejection)
+}
+
+/// Clears a rejection.
+pub(crate) fn clear_rejection(owner: &EntityId, instance: (&str, &str)) -> Mutation {
+    Mutation::clear(key(owner, instance))
+}
+
+/// The rejections of a study, or of one of its instances.
+pub(crate) async fn rejections(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    (study, instance): (&str, Option<&str>),
+) -> Result<Rejections, SubmitError> {
+    let of_study = || index(REJECTION, tenant).text(study);
+    let start = of_study().finish();
+    let prefix = instance.map_or_else(|| start.clone(), |one| of_study().text(one).finish());
+    let mut found = Rejections::new();
+    for (key, value) in all_rows(snapshot, &prefix).await? {
+        let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 1)?;
+        found.insert(texts.into_iter().next().unwrap_or_default(), (owner, decode(&value)?));
+    }
+    Ok(found)
+}

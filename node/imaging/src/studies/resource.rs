@@ -1,0 +1,173 @@
+//! Keeps the ImagingStudy of a study in step with the index. The resource's subject is never
+//! changed here: the index follows it.
+
+use actors_core::Authority;
+use bytes::Bytes;
+use dicom_dictionary_std::tags;
+use node_ingest::error::ApiError;
+use node_ingest::gateway::Caller;
+use node_ingest::resources;
+use schema_dicom::{
+    AttributeValue, Attributes, Level, StudyContent, attribute_level, encode_data_set,
+    encode_file_head, imaging_study, syntaxes,
+};
+use schema_drafts::Reading;
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::SourceId;
+use serde_json::{Value, json};
+
+use crate::archive::{Archive, ENTERED_IN_ERROR, FiledStudy, IMAGING_STUDY, summarize};
+use crate::index::{self, SeriesRecord};
+use crate::limits::CONFLICT_RETRIES_MAX;
+
+/// Elements that list the instances: they are always the archive's.
+const CONTENT: [&str; 4] = ["numberOfSeries", "numberOfInstances", "modality", "series"];
+/// Elements that are updated if the instances have a value for them.
+const DESCRIPTION: [&str; 6] =
+    ["identifier", "started", "referrer", "interpreter", "procedureCode", "description"];
+
+/// The archive itself, as the author of changes that follow from others.
+pub(crate) fn internal_caller() -> Caller {
+    Caller { authority: Authority::Internal, ..Caller::unproven("dicom", "TREAT") }
+}
+
+impl Archive {
+    /// Brings the index rows, the counts and the ImagingStudy of a study up to date.
+    pub(crate) async fn refresh(&self, uid: &str) -> Result<(), ApiError> {
+        for _ in 0..CONFLICT_RETRIES_MAX {
+            match Box::pin(self.try_refresh(uid)).await {
+                Ok(true) => return Ok(()),
+                Err(error) if error.code != ErrorCode::FhirVersionConflict => return Err(error),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        Err(ApiError::new(ErrorCode::Overloaded, "the study keeps changing: try again"))
+    }
+
+    /// Returns false if it has to be repeated.
+    async fn try_refresh(&self, uid: &str) -> Result<bool, ApiError> {
+        let (runtime, tenant) = (&self.gateway.runtime, &self.gateway.tenant);
+        let snapshot = runtime.snapshot().await?;
+        // Without a row, the patient was erased.
+        let Some(mut study) = self.study(&*snapshot, uid).await? else { return Ok(true) };
+        let summary = summarize(&*snapshot, tenant, (uid, &study.record)).await?;
+        if summary.owners.iter().chain([&study.row_owner]).any(|one| *one != study.patient) {
+            index::refile(runtime, uid, &study.patient).await?;
+            return Ok(false);
+        }
+        let (mut read, mut rows) = index::settle(&*snapshot, tenant, uid).await?;
+        let has_news = !rows.is_empty();
+        let name = (IMAGING_STUDY, study.record.resource.as_str());
+        let stored = resources::anywhere(&self.gateway, &*snapshot, name).await?;
+        if !study.is_retracted && (has_news || !lists(stored.as_ref(), &summary.study)) {
+            self.write_resource(&study, &summary.study, stored).await?;
+        }
+        if !has_news && study.record.attributes == summary.study.attributes {
+            return Ok(true);
+        }
+        study.record.attributes = summary.study.attributes;
+        rows.push(index::study_row(&study.patient, uid, &study.record)?);
+        for (series, attributes) in summary.series {
+            rows.push(index::series_row(
+                &study.patient,
+                (uid, &series),
+                &SeriesRecord { attributes },
+            )?);
+        }
+        read.push(index::study_range(tenant, uid));
+        if !runtime.write_over(snapshot, &read, rows).await? {
+            // More instances have arrived.
+            self.note_change(uid);
+        }
+        Ok(true)
+    }
+
+    /// Writes the next version, unless it is equal. Elements that users added are kept.
+    async fn write_resource(
+        &self,
+        study: &FiledStudy,
+        content: &StudyContent,
+        stored: Option<Value>,
+    ) -> Result<(), ApiError> {
+        let (gateway, source) = (&self.gateway, SourceId::new(study.record.source.as_str()));
+        let zone = gateway.limits.zone();
+        let reading = Reading {
+            source: source.as_str(),
+            received_at: gateway.runtime.now(),
+            east_seconds: &|local| zone.east_seconds_at(local),
+        };
+        let subject = format!("Patient/{}", study.patient.key());
+        let derived = imaging_study(content, &reading, &subject);
+        let mut resource = stored.clone().unwrap_or_else(|| derived.clone());
+        resource["id"] = json!(study.record.resource);
+        for name in CONTENT.into_iter().chain(DESCRIPTION) {
+            match (derived.get(name), resource.as_object_mut()) {
+                (Some(value), Some(members)) => members.insert(name.to_owned(), value.clone()),
+                (None, Some(members)) if CONTENT.contains(&name) => members.shift_remove(name),
+                _ => None,
+            };
+        }
+        if content.series.is_empty() {
+            resource["status"] = json!(ENTERED_IN_ERROR);
+        } else if resource["status"] == ENTERED_IN_ERROR {
+            resource["status"] = json!("available");
+        }
+        if stored.as_ref() == Some(&resource) {
+            return Ok(());
+        }
+        let url = format!("{IMAGING_STUDY}/{}", study.record.resource);
+        let mut request = json!({ "method": "PUT", "url": url });
+        let version = resource.pointer("/meta/versionId").and_then(Value::as_str).unwrap_or("0");
+        if stored.is_some() {
+            // Without the condition this could undo a concurrent move.
+            request["ifMatch"] = json!(format!("W/\"{version}\""));
+        }
+        let raw = Bytes::from(manifest(content, &gateway.fresh_id()));
+        let entry = json!([{ "resource": resource, "request": request }]);
+        let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entry });
+        resources::store(gateway, &internal_caller(), (&source, raw), &bundle).await
+    }
+}
+
+/// Whether an ImagingStudy has the series and the instance counts of the index.
+pub(crate) fn lists(resource: Option<&Value>, content: &StudyContent) -> bool {
+    let Some(resource) = resource else { return false };
+    let listed = resource["series"].as_array().into_iter().flatten();
+    let mut listed: Vec<_> =
+        listed.map(|one| (one["uid"].as_str(), one["numberOfInstances"].as_u64())).collect();
+    let indexed = content.series.iter().map(|one| {
+        (Some(one.attributes.first(tags::SERIES_INSTANCE_UID)), Some(one.instance_count as u64))
+    });
+    let mut indexed: Vec<_> = indexed.collect();
+    listed.sort_unstable();
+    indexed.sort_unstable();
+    let total: usize = content.series.iter().map(|one| one.instance_count).sum();
+    listed == indexed && resource["numberOfInstances"] == total
+}
+
+/// The source message of a version: a data set that lists the instances. `nonce` keeps a return to
+/// an earlier list from being taken for a duplicate message.
+fn manifest(study: &StudyContent, nonce: &str) -> Vec<u8> {
+    // The patient attributes as received may be those of another patient.
+    let mut all = study.attributes.only(|tag| attribute_level(tag) != Some(Level::Patient));
+    all.set(tags::CONTENT_DESCRIPTION, nonce);
+    let series = study.series.iter().map(|series| {
+        let mut item = Attributes::default();
+        item.set(tags::SERIES_INSTANCE_UID, series.attributes.first(tags::SERIES_INSTANCE_UID));
+        let instances = series.instances.iter().map(|instance| {
+            let mut item = Attributes::default();
+            item.set(tags::REFERENCED_SOP_CLASS_UID, instance.first(tags::SOP_CLASS_UID));
+            item.set(tags::REFERENCED_SOP_INSTANCE_UID, instance.first(tags::SOP_INSTANCE_UID));
+            item
+        });
+        item.put(tags::REFERENCED_SOP_SEQUENCE, AttributeValue::Items(instances.collect()));
+        item
+    });
+    all.put(tags::REFERENCED_SERIES_SEQUENCE, AttributeValue::Items(series.collect()));
+    let first = study.series.first().and_then(|series| series.instances.first());
+    let uid = |tag| first.map(|first| first.first(tag)).unwrap_or_default();
+    let (class, instance) = (uid(tags::SOP_CLASS_UID), uid(tags::SOP_INSTANCE_UID));
+    let mut file = encode_file_head(class, instance, syntaxes::EXPLICIT_LITTLE);
+    file.append(&mut encode_data_set(&all, true));
+    file
+}

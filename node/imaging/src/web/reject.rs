@@ -1,0 +1,62 @@
+//! DELETE of a study, a series or an instance, and the extensions that list and revert deletions
+//! and rejections.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use chrono::{DateTime, SecondsFormat};
+use node_ingest::http::RequestHead;
+use serde_json::{Value, json};
+
+use super::Web;
+use super::answer::{finish, whole};
+use super::retrieve::{Place, selection};
+use crate::archive::RejectedInstance;
+
+pub(super) async fn delete(
+    State(web): State<Arc<Web>>,
+    Path(place): Path<Place>,
+    asked: RequestHead,
+) -> Response {
+    let deleted = async {
+        asked.only(&[])?;
+        web.archive.delete(&asked.caller, &selection(&place)).await?;
+        Ok(StatusCode::NO_CONTENT.into_response())
+    };
+    finish(Box::pin(deleted).await)
+}
+
+pub(super) async fn restore(
+    State(web): State<Arc<Web>>,
+    Path(place): Path<Place>,
+    asked: RequestHead,
+) -> Response {
+    let restored = async {
+        asked.only(&[])?;
+        let count = web.archive.restore(&asked.caller, &selection(&place)).await?;
+        Ok(whole("application/json", json!({ "restored": count }).to_string()))
+    };
+    finish(Box::pin(restored).await)
+}
+
+pub(super) async fn rejected(
+    State(web): State<Arc<Web>>,
+    Path(place): Path<Place>,
+    asked: RequestHead,
+) -> Response {
+    let listed = async {
+        asked.only(&[])?;
+        let rejected = web.archive.rejected(&asked.caller, &selection(&place)).await?;
+        let items: Vec<Value> = rejected.iter().map(to_json).collect();
+        Ok(whole("application/json", Value::from(items).to_string()))
+    };
+    finish(Box::pin(listed).await)
+}
+
+fn to_json(RejectedInstance { series, instance, reason, note, at }: &RejectedInstance) -> Value {
+    let at = DateTime::from_timestamp_micros(*at).unwrap_or_default();
+    let at = at.to_rfc3339_opts(SecondsFormat::Secs, true);
+    json!({ "series": series, "instance": instance, "reason": reason, "note": note, "at": at })
+}

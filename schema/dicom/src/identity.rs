@@ -1,0 +1,277 @@
+//! The patient attributes of a data set as the patient record has them now (IHE PIR).
+//!
+//! This module does not decide who the patient is. It is given the record that a study is filed
+//! under, and computes which attributes a merge, a correction or a move has outdated.
+
+use std::sync::Arc;
+
+use dicom_core::Tag;
+use dicom_dictionary_std::tags;
+use schema_types::patient::{AdministrativeSex, Demographics, Identifier, PersonName};
+
+use crate::attributes::{AttributeValue, Attributes};
+use crate::person::own_number;
+
+/// Attributes that belong to the former Patient ID, and are removed when it is replaced. The
+/// unnamed one is the retired Other Patient IDs.
+const OF_FORMER_ID: [Tag; 9] = [
+    Tag(0x0010, 0x1000),
+    tags::PATIENT_BIRTH_TIME,
+    tags::OTHER_PATIENT_NAMES,
+    tags::OTHER_PATIENT_I_DS_SEQUENCE,
+    tags::PATIENT_BIRTH_NAME,
+    tags::PATIENT_ADDRESS,
+    tags::PATIENT_MOTHER_BIRTH_NAME,
+    tags::PATIENT_TELEPHONE_NUMBERS,
+    tags::PATIENT_COMMENTS,
+];
+const ISSUER: [Tag; 2] =
+    [tags::ISSUER_OF_PATIENT_ID, tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE];
+
+/// Tests whether two names denote one assigning authority.
+pub type SameAuthority = Arc<dyn Fn(&str, &str) -> bool + Send + Sync>;
+
+/// The patient record that a study is filed under, after all merges.
+#[derive(Clone)]
+pub struct PatientRecord {
+    /// The record's id: the Patient ID of a patient without identifiers.
+    pub key: String,
+    /// Current identifiers and demographics.
+    pub demographics: Demographics,
+    /// Identifiers of the records that were merged into this one.
+    pub retired: Vec<Identifier>,
+    /// Resolves aliases of assigning authorities.
+    pub same_authority: SameAuthority,
+}
+
+impl std::fmt::Debug for PatientRecord {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("PatientRecord").finish_non_exhaustive()
+    }
+}
+
+/// Changes to the top-level attributes of a data set.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Coercion {
+    /// New values.
+    pub set: Attributes,
+    /// Attributes to remove, unless they are also set.
+    pub remove: Vec<Tag>,
+}
+
+impl Coercion {
+    /// Applies the changes to indexed attributes.
+    pub fn update(&self, attributes: &mut Attributes) {
+        for tag in &self.remove {
+            attributes.remove(*tag);
+        }
+        for (tag, value) in self.set.iter() {
+            attributes.put(tag, value.clone());
+        }
+    }
+}
+
+impl PatientRecord {
+    /// The changes that bring a header up to date; `None` if it agrees with the record. `issuer`
+    /// applies to a Patient ID that names none.
+    #[must_use]
+    pub fn coercion(&self, header: &Attributes, issuer: &str) -> Option<Coercion> {
+        let mut coercion = Coercion::default();
+        let (system, number) = own_number(header, issuer);
+        let has_new_id = !self.is_current(&system, &number);
+        if has_new_id {
+            self.replace_id(&system, &mut coercion);
+        }
+        let Demographics { name, birth_date, sex, .. } = &self.demographics;
+        let name = name.value.as_ref().map(|name| name.expose());
+        let born = birth_date.value.as_ref().map(|date| date.expose().replace('-', ""));
+        let sex = sex.value.and_then(sex_code);
+        let stated_birth = header.first(tags::PATIENT_BIRTH_DATE).replace('.', "");
+        let stated_sex = header.first(tags::PATIENT_SEX);
+        let fields = [
+            (
+                tags::PATIENT_NAME,
+                name.map(person_name),
+                name.is_some_and(|name| is_name(header.first(tags::PATIENT_NAME), name)),
+            ),
+            (
+                tags::PATIENT_BIRTH_DATE,
+                // DICOM has no partial dates.
+                born.as_ref()
+                    .map(|born| if born.len() == 8 { born.clone() } else { String::new() }),
+                born.as_ref().is_some_and(|born| stated_birth.starts_with(born.as_str())),
+            ),
+            (
+                tags::PATIENT_SEX,
+                sex.map(str::to_owned),
+                sex.is_some_and(|sex| sex.eq_ignore_ascii_case(stated_sex)),
+            ),
+        ];
+        // A value that the header merely lacks is no reason to change a file.
+        let is_outdated = fields.iter().any(|(tag, value, agrees)| {
+            value.is_some() && !agrees && !header.first(*tag).is_empty()
+        });
+        if !has_new_id && !is_outdated {
+            return None;
+        }
+        for (tag, value, agrees) in fields {
+            if !agrees && (value.is_some() || has_new_id) {
+                coercion.set.set(tag, value.unwrap_or_default());
+            }
+        }
+        if coercion.set.get(tags::PATIENT_BIRTH_DATE).is_some() {
+            coercion.remove.push(tags::PATIENT_AGE);
+        }
+        Some(coercion)
+    }
+
+    /// The attributes of a study in a query response: up to date, and with the issuer of the
+    /// Patient ID wherever the record has one, so that equal IDs of two patients can be told apart.
+    ///
+    /// A patient with several IDs is listed under the one that `keys` asks for, if it is of the
+    /// same issuer (a renumbering) or of the issuer that `keys` names.
+    #[must_use]
+    pub fn present(&self, stored: &Attributes, issuer: &str, keys: &Attributes) -> Attributes {
+        let mut attributes = stored.clone();
+        if let Some(coercion) = self.coercion(stored, issuer) {
+            coercion.update(&mut attributes);
+        }
+        let (system, number) = own_number(&attributes, issuer);
+        let own = self.identifier(&system, &number);
+        let system = own.map_or(system.as_str(), |own| own.system.as_str());
+        let (asked_system, asked_number) = own_number(keys, "");
+        let has_issuer = !asked_system.is_empty() && !asked_system.contains(['*', '?']);
+        let wanted_system = if has_issuer { asked_system.as_str() } else { system };
+        let asked = self.demographics.identifiers.iter().find(|one| {
+            *one.value.expose() == asked_number
+                && is_record_number(one)
+                && (self.same_authority)(&one.system, wanted_system)
+                && (asked_number == number || !self.is_retired(one))
+        });
+        if asked.is_some() {
+            attributes.set(tags::PATIENT_ID, asked_number.as_str());
+        }
+        if asked.is_some() && has_issuer {
+            if !(self.same_authority)(system, wanted_system) {
+                Coercion { remove: ISSUER.to_vec(), ..Coercion::default() }.update(&mut attributes);
+            }
+            // The response names the issuer as the query does.
+            let mut named = Attributes::default();
+            set_issuer(&mut named, wanted_system);
+            let local = keys.first(tags::ISSUER_OF_PATIENT_ID);
+            if !local.is_empty() {
+                named.set(tags::ISSUER_OF_PATIENT_ID, local);
+            }
+            Coercion { set: named, remove: Vec::new() }.update(&mut attributes);
+        } else if own_number(&attributes, "").0.is_empty() {
+            set_issuer(&mut attributes, system);
+        }
+        attributes
+    }
+
+    fn identifier(&self, system: &str, number: &str) -> Option<&Identifier> {
+        let numbered =
+            || self.demographics.identifiers.iter().filter(move |one| one.value.expose() == number);
+        let issued = |one: &&Identifier| {
+            !one.system.is_empty()
+                && (system.is_empty() || (self.same_authority)(&one.system, system))
+        };
+        numbered().find(issued).or_else(|| numbered().find(|one| one.system.is_empty()))
+    }
+
+    fn is_retired(&self, identifier: &Identifier) -> bool {
+        self.retired.iter().any(|one| {
+            one.value == identifier.value && (self.same_authority)(&one.system, &identifier.system)
+        })
+    }
+
+    /// Whether a Patient ID may stay: the record has it, and not only from a merged record.
+    fn is_current(&self, system: &str, number: &str) -> bool {
+        let Some(own) = self.identifier(system, number) else {
+            return self.demographics.identifiers.is_empty() && number == self.key;
+        };
+        let is_better = |one: &Identifier| is_record_number(one) && !self.is_retired(one);
+        !self.is_retired(own) || !self.demographics.identifiers.iter().any(is_better)
+    }
+
+    fn replace_id(&self, former_system: &str, coercion: &mut Coercion) {
+        let is_same_issuer = |one: &Identifier| (self.same_authority)(&one.system, former_system);
+        let rank = |one: &&Identifier| {
+            (
+                is_record_number(one),
+                !self.is_retired(one),
+                !one.system.is_empty(),
+                is_same_issuer(one),
+                one.type_code == "MR",
+            )
+        };
+        let identifiers = self.demographics.identifiers.iter().rev();
+        let best = identifiers.filter(|one| one.is_of_person()).max_by_key(rank);
+        let number = best.map_or(self.key.as_str(), |best| best.value.expose().as_str());
+        coercion.set.set(tags::PATIENT_ID, number.replace('\\', " "));
+        coercion.remove.extend(OF_FORMER_ID);
+        if !best.is_some_and(is_same_issuer) {
+            coercion.remove.extend(ISSUER);
+            set_issuer(&mut coercion.set, best.map_or("", |best| best.system.as_str()));
+        }
+    }
+}
+
+/// Whether an identifier is a medical record number, or may be one.
+fn is_record_number(identifier: &Identifier) -> bool {
+    const SSN: [&str; 2] = ["/us-ssn", "2.16.840.1.113883.4.1"];
+    matches!(identifier.type_code.as_str(), "" | "MR" | "MRT" | "PI" | "PT")
+        && !SSN.iter().any(|system| identifier.system.ends_with(system))
+}
+
+fn set_issuer(attributes: &mut Attributes, system: &str) {
+    let system = system.strip_prefix("urn:medulla:authority:").unwrap_or(system);
+    let (id, kind) = match system.strip_prefix("urn:oid:") {
+        Some(oid) => (oid, "ISO"),
+        None if system.contains(':') => (system, "URI"),
+        None => (system, ""),
+    };
+    // Issuer of Patient ID is an LO.
+    if (1..=64).contains(&id.len()) {
+        attributes.set(tags::ISSUER_OF_PATIENT_ID, id);
+    }
+    if !kind.is_empty() {
+        let mut item = Attributes::default();
+        item.set(tags::UNIVERSAL_ENTITY_ID, id);
+        item.set(tags::UNIVERSAL_ENTITY_ID_TYPE, kind);
+        let items = AttributeValue::Items(vec![item]);
+        attributes.put(tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE, items);
+    }
+}
+
+const fn sex_code(sex: AdministrativeSex) -> Option<&'static str> {
+    match sex {
+        AdministrativeSex::Female => Some("F"),
+        AdministrativeSex::Male => Some("M"),
+        AdministrativeSex::Other => Some("O"),
+        AdministrativeSex::Unknown => None,
+    }
+}
+
+/// A name as a PN value (PS3.5 6.2).
+fn person_name(name: &PersonName) -> String {
+    let first = name.given.first().cloned().unwrap_or_default();
+    let middle = name.given.get(1..).unwrap_or_default().join(" ");
+    let parts = [&name.family, &first, &middle, &name.prefix, &name.suffix];
+    let parts = parts.map(|part| part.replace(['^', '=', '\\'], " "));
+    parts.join("^").trim_end_matches('^').to_owned()
+}
+
+/// Whether one of the component groups of a PN value spells a name, in any case.
+fn is_name(stated: &str, name: &PersonName) -> bool {
+    let words =
+        |text: &str| -> Vec<String> { text.split_whitespace().map(str::to_lowercase).collect() };
+    stated.split('=').any(|group| {
+        let parts: Vec<&str> = group.split('^').collect();
+        let part = |at: usize| parts.get(at).copied().unwrap_or_default();
+        let has_suffixes = !part(4).is_empty() && !name.suffix.is_empty();
+        words(part(0)) == words(&name.family)
+            && words(&format!("{} {}", part(1), part(2))) == words(&name.given.join(" "))
+            && (!has_suffixes || words(part(4)) == words(&name.suffix))
+    })
+}
