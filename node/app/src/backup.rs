@@ -4,10 +4,13 @@
 //! Its keys are apart from its data: an erasure makes the keys of every backup worthless (KEY-1),
 //! and `copy_keys` puts the present ones beside the same data.
 //!
+//! It includes the image files that its store refers to (`images`).
+//!
 //! A backup that is followed (`follow`) also has what the store logged afterwards, and can be
 //! restored to any time since.
 
 mod follow;
+mod images;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,6 +28,8 @@ use crate::offline::{self, OfflineDirectory, OfflineReport};
 use crate::signing_key;
 
 pub use follow::{FollowedKeys, follow_log, is_made};
+pub use images::{FollowedImages, ImageLocation};
+pub use node_imaging::backup::CopiedImages;
 pub use node_store_embedded::{Follower, Replayed};
 
 /// The folder of what the store logged after it was copied.
@@ -60,7 +65,9 @@ pub struct BackedUp {
     pub files: usize,
     /// All of them together.
     pub bytes: u64,
-    /// What reading it found: the store and its audit logs.
+    /// The image files; `None` if they were excluded, or the directory has no store.
+    pub images: Option<CopiedImages>,
+    /// What reading it found: the store, its audit logs, and missing images.
     pub report: OfflineReport,
 }
 
@@ -96,6 +103,18 @@ fn is_empty(disk: &dyn Disk, folder: &Path) -> Result<bool, NodeError> {
 /// # Errors
 /// [`NodeError`]; what was copied is no backup then.
 pub async fn back_up(directory: &OfflineDirectory, to: &Path) -> Result<BackedUp, NodeError> {
+    back_up_with(directory, to, &ImageLocation::Default).await
+}
+
+/// The same with the images of a given location.
+///
+/// # Errors
+/// Like [`back_up`].
+pub async fn back_up_with(
+    directory: &OfflineDirectory,
+    to: &Path,
+    images: &ImageLocation,
+) -> Result<BackedUp, NodeError> {
     let disk = &*directory.means.0;
     if !is_empty(disk, to)? {
         return Err(wrong(format!("{} is not empty", to.display())));
@@ -104,6 +123,7 @@ pub async fn back_up(directory: &OfflineDirectory, to: &Path) -> Result<BackedUp
     if folder == DirectoryKind::Fresh {
         return Err(NodeError::NoStore { folder });
     }
+    let source = if folder.has_store() { images.source(directory)? } else { None };
     disk.create_dir(to)?;
     copy_keys(directory, to).await?;
     // Before the store, whose logs must hold whatever was anchored.
@@ -125,18 +145,24 @@ pub async fn back_up(directory: &OfflineDirectory, to: &Path) -> Result<BackedUp
     let parts: Result<Vec<BackupFile>, NodeError> =
         paths.iter().map(|path| part(disk, to, path)).collect();
     let contents = Contents { format: FORMAT, parts: parts? };
-    let report = match folder.has_store() {
+    let mut report = match folder.has_store() {
         true => offline::check(&reading(directory, to)).await?,
         false => OfflineReport { folder, ..OfflineReport::default() },
     };
+    // After the store: every file that it refers to was written before its row.
+    let mut copied = None;
+    if let Some(source) = source {
+        let locations = (&*source, &*images::within(directory, to));
+        copied = Some(images::copy(&reading(directory, to), locations, &mut report).await?);
+    }
     let text = serde_json::to_vec_pretty(&contents).map_err(|error| wrong(error.to_string()))?;
     replace_file(disk, to, CONTENTS, &text)?;
-    Ok(summary(&contents, report))
+    Ok(summary(&contents, copied, report))
 }
 
-fn summary(contents: &Contents, report: OfflineReport) -> BackedUp {
+fn summary(contents: &Contents, images: Option<CopiedImages>, report: OfflineReport) -> BackedUp {
     let bytes = contents.parts.iter().map(|part| part.bytes).sum();
-    BackedUp { files: contents.parts.len(), bytes, report }
+    BackedUp { files: contents.parts.len(), bytes, images, report }
 }
 
 /// The backup itself as a directory that can be read, by its own keys.
@@ -200,6 +226,20 @@ pub async fn restore_until(
     directory: &OfflineDirectory,
     until_unix_micros: Option<i64>,
 ) -> Result<(BackedUp, Option<Replayed>), NodeError> {
+    restore_with(from, directory, until_unix_micros, &ImageLocation::Default).await
+}
+
+/// The same, with the images restored to a given location. Intact files that are already there are
+/// kept, so a backup without images can be restored beside an image location that survived.
+///
+/// # Errors
+/// Like [`restore_until`].
+pub async fn restore_with(
+    from: &Path,
+    directory: &OfflineDirectory,
+    until_unix_micros: Option<i64>,
+    images: &ImageLocation,
+) -> Result<(BackedUp, Option<Replayed>), NodeError> {
     let (disk, data) = (&*directory.means.0, &directory.data);
     if !is_empty(disk, data)? {
         return Err(wrong(format!("{} is not empty", data.display())));
@@ -238,8 +278,12 @@ pub async fn restore_until(
     }
     disk.sync_dir(data)?;
     let replayed = lay_log_over(from, directory, until_unix_micros)?;
-    let report = offline::check(directory).await?;
-    Ok((summary(&contents, report), replayed))
+    let (mut report, mut copied) = (offline::check(directory).await?, None);
+    if let Some(destination) = images.destination(directory).filter(|_| has_store) {
+        let locations = (&*images::within(directory, from), &*destination);
+        copied = Some(images::copy(directory, locations, &mut report).await?);
+    }
+    Ok((summary(&contents, copied, report), replayed))
 }
 
 /// No transaction runs while a log is replayed, so no time has to pass.

@@ -82,6 +82,9 @@ pub enum NodeError {
     /// The object store that the configuration names cannot be used.
     #[error(transparent)]
     ObjectStore(#[from] BucketError),
+    /// Images cannot be read or written.
+    #[error(transparent)]
+    Images(#[from] node_imaging::objects::ObjectError),
 }
 
 impl NodeError {
@@ -101,6 +104,7 @@ impl NodeError {
             Self::Starts(IncarnationError::Disk(error)) => disk_code(error),
             Self::Cluster(error) => error.code(),
             Self::ObjectStore(error) => error.code(),
+            Self::Images(error) => error.code(),
             Self::Security { .. } => ErrorCode::TransportSecurityRequired,
             Self::SigningKey
             | Self::Backup { .. }

@@ -1,12 +1,13 @@
 //! The image archive of a node and its DICOM services.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use node_bucket::Place;
-use node_imaging::Archive;
+use node_env::{Disk, DiskError, read_file, replace_file};
 use node_imaging::dimse::{self, Services};
 use node_imaging::objects::{Folder, InBucket, Objects};
+use node_imaging::{Archive, ArchiveOptions};
 use node_ingest::foreign::KeepsImages;
 use node_ingest::gateway::Gateway;
 use tokio::sync::watch;
@@ -21,7 +22,9 @@ use crate::object_store;
 pub use node_imaging::dimse::{Peer, Peers};
 
 /// Where images are in the data directory, unless somebody says otherwise.
-const FOLDER: &str = "images";
+pub(crate) const FOLDER: &str = "images";
+/// The file in the data directory that names any other location, for backups.
+const LOCATION_FILE: &str = "images.location";
 
 /// Where images are kept, and who sends them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -37,6 +40,8 @@ pub struct ImagingConfig {
     pub is_plain: bool,
     /// Other systems.
     pub peers: Peers,
+    /// Whether instances stay available after a rejection note for quality reasons.
+    pub shows_rejected_for_quality: bool,
 }
 
 /// The archive of a node that keeps images.
@@ -56,10 +61,34 @@ pub(crate) fn archive(
         let path = imaging.folder.clone().unwrap_or_else(|| config.data.join(FOLDER));
         Arc::new(Folder::new(Arc::clone(&environment.disk), path, gateway.offload))
     };
-    let archive = Arc::new(Archive::new(gateway.clone(), objects));
+    record_location(&*environment.disk, &config.data, imaging)?;
+    let issuers = imaging.peers.known.iter();
+    let options = ArchiveOptions {
+        shows_rejected_for_quality: imaging.shows_rejected_for_quality,
+        issuers: issuers.map(|one| (format!("dicom:{}", one.title), one.issuer.clone())).collect(),
+    };
+    let archive = Arc::new(Archive::new(gateway.clone(), objects).with_options(options));
     let keeper: Arc<dyn KeepsImages> = Arc::clone(&archive) as _;
     gateway.registry.images_are_kept_by(Arc::downgrade(&keeper));
     Ok(Some(archive))
+}
+
+/// Where the node of a data directory last kept its images, unless in the default folder.
+pub(crate) fn recorded_location(disk: &dyn Disk, data: &Path) -> Result<Option<String>, DiskError> {
+    let text = read_file(disk, &data.join(LOCATION_FILE))?.unwrap_or_default();
+    Ok((!text.is_empty()).then(|| String::from_utf8_lossy(&text).into_owned()))
+}
+
+fn record_location(disk: &dyn Disk, data: &Path, imaging: &ImagingConfig) -> Result<(), DiskError> {
+    let folder = imaging.folder.as_ref().map(|folder| {
+        std::path::absolute(folder).as_ref().unwrap_or(folder).to_string_lossy().into_owned()
+    });
+    let location = imaging.bucket.as_ref().map(ToString::to_string).or(folder);
+    if location == recorded_location(disk, data)? {
+        return Ok(());
+    }
+    disk.create_dir(data)?;
+    replace_file(disk, data, LOCATION_FILE, location.unwrap_or_default().as_bytes())
 }
 
 /// Serves DICOM, and tells of studies that grow, until the node stops.

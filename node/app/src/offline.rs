@@ -74,7 +74,7 @@ pub struct OfflineDirectory {
 
 impl OfflineDirectory {
     /// What reads the rows, and what is wrong with the files.
-    async fn open(&self) -> Result<(Arc<dyn Snapshot>, Vec<String>), NodeError> {
+    pub(crate) async fn open(&self) -> Result<(Arc<dyn Snapshot>, Vec<String>), NodeError> {
         let inspection = inspect(&*self.means.0, &self.data.join(STORE_FOLDER))?;
         let problems = inspection.problems.iter().map(ToString::to_string).collect();
         let Self { means, data, root_key, keyring } = self;

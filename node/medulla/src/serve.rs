@@ -154,6 +154,16 @@ impl ServeArguments {
     }
 }
 
+/// `[imaging] folder` and `[object_store]` of a configuration file.
+pub(crate) fn image_settings(
+    path: &std::path::Path,
+) -> Result<(PathBuf, Option<node_bucket::StoreConfig>), Failure> {
+    let mut draft = Draft::open(path)?;
+    draft.take_variables(variables::of_process());
+    let config = draft.finish()?;
+    Ok((config.imaging.folder, config.object_store.config(config.insecure_dev)?))
+}
+
 /// Runs the command.
 pub(crate) async fn run(arguments: ServeArguments, screen: Screen) -> Result<(), Failure> {
     if arguments.describe_config {

@@ -1,23 +1,25 @@
 //! `medulla backup` and `medulla restore`.
 
 mod follow;
+mod images;
 
 use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, SecondsFormat};
-use node_app::backup::{self, BackedUp, Replayed};
+use node_app::backup::{self, BackedUp, CopiedImages, Replayed};
 use node_app::sealing::ROOT_KEY_FILE;
 use node_env::Clock;
 use node_env::real::RealClock;
 use serde_json::{Value, json};
 
+use self::images::ImageArguments;
 use super::audit::offline_json;
 use super::keys::RootKeyArguments;
 use crate::failure::Failure;
 use crate::screen::Screen;
 use crate::when;
 
-/// Copy a data directory while its node runs, and read the copy
+/// Copy a data directory and its images while its node runs, and read the copy
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Example:\n  medulla backup --data ./medulla-data --out ./backup-1\n  \
     medulla backup --data ./medulla-data --out ./backup-1 --keys-only\n  \
@@ -36,10 +38,13 @@ pub(crate) struct BackupArguments {
     /// Put the present keys into an older backup of the same data
     #[arg(long)]
     keys_only: bool,
-    /// Go on until it is ended: add what the store logs, twice a second, and its keys when they
-    /// change. Such a backup can be restored to any time, and followed again after a break
+    /// Go on until it is ended: add what the store logs, twice a second, new images, and its keys
+    /// when they change. Such a backup can be restored to any time, and followed again after a
+    /// break
     #[arg(long, conflicts_with = "keys_only")]
     follow: bool,
+    #[command(flatten)]
+    images: ImageArguments,
     #[command(flatten)]
     root_key: RootKeyArguments,
 }
@@ -57,22 +62,25 @@ pub(crate) struct RestoreArguments {
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
     /// Delete it again: only see that the backup can be restored, and how long that takes
-    #[arg(long = "try")]
+    #[arg(long = "try", conflicts_with_all = ["images", "config"])]
     is_trial: bool,
     /// Leave out all that was stored after this time, for example '2026-01-31 08:00' or '2h ago';
     /// for a backup that was made with --follow [default: all that it has]
     #[arg(long, value_name = "T", value_parser = when::argument)]
     until: Option<String>,
     #[command(flatten)]
+    images: ImageArguments,
+    #[command(flatten)]
     root_key: RootKeyArguments,
 }
 
 /// Runs `medulla backup`.
 pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Result<(), Failure> {
-    let BackupArguments { data, out, keys_only, follow, root_key } = arguments;
+    let BackupArguments { data, out, keys_only, follow, images, root_key } = arguments;
+    let images = images.location()?;
     let directory = root_key.directory(&data)?;
     if follow {
-        return follow::run(&directory, &out, screen).await;
+        return follow::run(&directory, (&out, &images), screen).await;
     }
     if keys_only {
         if !out.is_dir() {
@@ -84,7 +92,7 @@ pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Resul
         return Ok(());
     }
     let clock = RealClock::new();
-    let made = backup::back_up(&directory, &out).await?;
+    let made = backup::back_up_with(&directory, &out, &images).await?;
     conclude(&made, (&out, &clock), None, screen)?;
     if root_key.root_key.is_none() {
         let key = data.join(ROOT_KEY_FILE);
@@ -95,7 +103,8 @@ pub(crate) async fn back_up(arguments: BackupArguments, screen: Screen) -> Resul
 
 /// Runs `medulla restore`.
 pub(crate) async fn restore(arguments: RestoreArguments, screen: Screen) -> Result<(), Failure> {
-    let RestoreArguments { backup, data, is_trial, until, root_key } = arguments;
+    let RestoreArguments { backup, data, is_trial, until, images, root_key } = arguments;
+    let images = images.location()?;
     if root_key.root_key.is_none() {
         let reason =
             "--root-key names the key with which the data were encrypted; no backup has it";
@@ -111,7 +120,7 @@ pub(crate) async fn restore(arguments: RestoreArguments, screen: Screen) -> Resu
     let until = until.and_then(|until| DateTime::parse_from_rfc3339(&until).ok());
     let until = until.map(|until| until.timestamp_micros());
     let is_new = !data.exists();
-    let restored = backup::restore_until(&backup, &directory, until).await;
+    let restored = backup::restore_with(&backup, &directory, until, &images).await;
     // Half a store would be served as if it were whole.
     let is_unwanted = is_trial || (is_new && restored.is_err());
     let deleted =
@@ -131,14 +140,21 @@ fn conclude(
     screen: Screen,
 ) -> Result<(), Failure> {
     let seconds = clock.monotonic_micros().div_ceil(1_000_000);
-    let BackedUp { files, bytes, report } = made;
+    let BackedUp { files, bytes, images, report } = made;
     let (is_sound, records) = (report.is_ok(), report.records());
-    let checked = match (is_sound, report.without_logs()) {
+    let checked = match (report.shards.iter().all(|shard| shard.ok), report.without_logs()) {
         (true, Some(what)) => format!("no audit log was checked: {what}"),
         (true, None) => format!("{records} audit records, every one verifies"),
         (false, _) => format!("{records} audit records, NOT all of them verify"),
     };
     screen.say(format!("{}: {files} files, {bytes} bytes, {checked}", folder.display()));
+    let images = images.map(|images| tell_images(&images, screen));
+    if images.is_none() && report.folder.has_store() {
+        screen.say("images were excluded: none was copied or checked");
+    }
+    for problem in &report.problems {
+        screen.say(format!("FAILED: {problem}"));
+    }
     let log = replayed.map(|replayed| tell_log(&replayed, screen));
     screen.say(format!("took {seconds} s"));
     screen.result(&json!({
@@ -146,11 +162,23 @@ fn conclude(
         "problems": report.problems,
         "files": files,
         "bytes": bytes,
+        "images": images,
         "seconds": seconds,
         "audit": offline_json(report),
         "log": log,
     }));
     if is_sound { Ok(()) } else { Err(Failure::Checked) }
+}
+
+fn tell_images(images: &CopiedImages, screen: Screen) -> Value {
+    let CopiedImages { files, bytes, missing, missing_inactive } = images;
+    screen.say(format!("{files} image files verified, {bytes} bytes"));
+    if *missing_inactive > 0 {
+        screen.say(format!("{missing_inactive} files of replaced or rejected images are missing"));
+    }
+    json!({
+        "files": files, "bytes": bytes, "missing": missing, "missing_inactive": missing_inactive,
+    })
 }
 
 /// Says what time a restored directory is of.

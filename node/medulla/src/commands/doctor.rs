@@ -98,6 +98,7 @@ fn advice_for(error: &NodeError) -> String {
         | NodeError::Backup { .. }
         | NodeError::NoStore { .. }
         | NodeError::KeysChanged
+        | NodeError::Images(_)
         | NodeError::Listen { .. }
         | NodeError::ObjectStore(_) => page(error.code()),
     }

@@ -25,7 +25,7 @@ pub(crate) struct ImagingSection {
     check_title: bool,
     /// Folder for the images, encrypted, or `s3://bucket/prefix` in the object store. Nodes of a
     /// cluster need one that they share. Empty: `images` in the data directory.
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     /// Whether DICOM is served without TLS, as most devices need it. Callers are then known by
     /// title and address alone, so keep them in a network of their own.
     plain_text: bool,
@@ -33,6 +33,9 @@ pub(crate) struct ImagingSection {
     /// address in the name of an account; `title=PACS address=10.0.0.9:104` gets what is moved to
     /// it; `issuer=NORTH` says who numbers its patients.
     peers: Vec<String>,
+    /// Whether instances stay available after an IOCM rejection note for quality reasons. Other
+    /// rejection notes always hide them.
+    show_rejected_for_quality: bool,
 }
 
 impl Default for ImagingSection {
@@ -44,6 +47,7 @@ impl Default for ImagingSection {
             folder: PathBuf::new(),
             plain_text: false,
             peers: Vec::new(),
+            show_rejected_for_quality: false,
         }
     }
 }
@@ -58,7 +62,14 @@ impl ImagingSection {
         let peers = Peers { title: title(&self.title)?, known, checks_title: self.check_title };
         let (folder, bucket) = folder_or_bucket("[imaging] folder", &self.folder)?;
         let dicom = (!self.dicom.is_empty()).then(|| self.dicom.clone());
-        Ok(ImagingConfig { folder, bucket, dicom, is_plain: self.plain_text, peers })
+        Ok(ImagingConfig {
+            folder,
+            bucket,
+            dicom,
+            is_plain: self.plain_text,
+            peers,
+            shows_rejected_for_quality: self.show_rejected_for_quality,
+        })
     }
 }
 

@@ -7,6 +7,7 @@ mod bench;
 mod canary;
 mod console;
 mod examples;
+mod images;
 mod live;
 mod metrics;
 mod paging;

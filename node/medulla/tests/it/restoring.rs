@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{Served, last_json, medulla, text};
 
 /// `medulla backup --follow`, once it follows.
-fn follow(data: &str, out: &str) -> Child {
+pub(crate) fn follow(data: &str, out: &str) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_medulla"));
     command.args(["backup", "--follow", "--data", data, "--out", out]).stdout(Stdio::piped());
     let mut child = command.spawn().unwrap();
@@ -23,12 +23,12 @@ fn follow(data: &str, out: &str) -> Child {
 }
 
 /// It takes a last look when it is asked to end.
-fn end(mut follower: Child) {
+pub(crate) fn end(mut follower: Child) {
     assert!(Command::new("kill").arg(follower.id().to_string()).status().unwrap().success());
     assert!(follower.wait().unwrap().success());
 }
 
-fn done(arguments: &[&str]) -> Value {
+pub(crate) fn done(arguments: &[&str]) -> Value {
     let output = medulla(&[arguments, &["--json"]].concat());
     assert!(output.status.success(), "{arguments:?}: {}", text(&output.stderr));
     last_json(&output)
