@@ -1,9 +1,11 @@
 //! The index rows by which a person is found as a Patient, whatever interface they are known by:
-//! all people, and those with a name, a date of birth or a telephone number.
+//! all people, and those with a name, a date of birth, an address or a telephone number.
 
 use std::collections::BTreeSet;
 
+use actors_core::found::period_class;
 use actors_core::{Effect, Found, FoundValue, IndexEntry, found_by};
+use schema_types::letters::plain;
 use schema_types::patient::Demographics;
 use schema_types::phi::Phi;
 use schema_types::time::MICROS_PER_DAY;
@@ -20,6 +22,51 @@ pub const BY_BIRTH: u32 = found_by("Patient", "birthdate");
 /// Those of telephone numbers.
 pub const BY_PHONE: u32 = found_by("Patient", "phone");
 
+/// Those of addresses.
+const BY_ADDRESS: u32 = found_by("Patient", "address");
+/// Those of overflow rows, see [`overflow_row`].
+pub const BY_OVERFLOW: u32 = found_by("", "overflow");
+
+/// Rows of one search parameter of one resource. With more it has an [`overflow_row`] instead.
+pub const PARAMETER_ROWS_MAX: usize = 2_000;
+/// Bytes of a text in a row; a search compares the rest with the resource.
+const TEXT_BYTES_MAX: usize = 256;
+
+/// The row that replaces all rows of parameter `by` of a resource with too many values. Every
+/// search by that parameter reads these rows too, so the resource is always a candidate (LOSS-1).
+#[must_use]
+pub fn overflow_row(by: u32, order: i64, id: String) -> Found {
+    Found { by: BY_OVERFLOW, value: FoundValue::Whole(Phi::new(by.to_string())), order, id }
+}
+
+fn clipped(text: &str) -> Phi<String> {
+    Phi::new(text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned())
+}
+
+/// The rows of every word of a person's names.
+fn name_rows(person: &Demographics) -> Vec<Found> {
+    let name = person.name.value.iter().map(Phi::expose);
+    let titles = name.flat_map(|name| [plain(&name.prefix), plain(&name.suffix)]);
+    let names = names(person).into_iter().map(|(_, name)| name).chain(titles);
+    let mut words = BTreeSet::new();
+    for name in names.filter(|name| !name.is_empty()) {
+        for start in name.match_indices(' ').map(|(at, _)| at + 1).chain([0]) {
+            words.insert(clipped(&name[start..]).into_exposed());
+            if words.len() > PARAMETER_ROWS_MAX {
+                return vec![overflow_row(BY_NAME, 0, String::new())];
+            }
+        }
+    }
+    let row = |value| Found { by: BY_NAME, value, order: 0, id: String::new() };
+    words.into_iter().map(|word| row(FoundValue::Word(Phi::new(word)))).collect()
+}
+
+/// The first day of a date of birth, which may be only a year or a month, and its most days.
+fn birth_days(date: &str) -> Option<(i64, i64)> {
+    let forms = [("", 1), ("-01", 31), ("-01-01", 366)];
+    forms.into_iter().find_map(|(rest, days)| Some((days_of(&format!("{date}{rest}"))?, days)))
+}
+
 /// The digits of a telephone number, by which it is found however it is written.
 #[must_use]
 pub fn digits(phone: &str) -> String {
@@ -30,21 +77,18 @@ pub fn digits(phone: &str) -> String {
 #[must_use]
 pub fn rows(person: &Demographics) -> Vec<Found> {
     let row = |by, value, order| Found { by, value, order, id: String::new() };
-    let mut found = Vec::new();
-    let mut words = BTreeSet::new();
-    for (_, name) in names(person) {
-        // Every part of a name is one to be found by.
-        words.extend(name.match_indices(' ').map(|(at, _)| name[at + 1..].to_owned()));
-        words.insert(name);
-    }
-    let word = |word: String| row(BY_NAME, FoundValue::Word(Phi::new(word)), 0);
-    found.extend(words.into_iter().map(word));
-    let born = person.birth_date.value.as_ref().and_then(|date| days_of(date.expose()));
-    let midnight = |days: i64| days.saturating_mul(MICROS_PER_DAY);
-    found.extend(born.map(|days| row(BY_BIRTH, FoundValue::Period { class: 0 }, midnight(days))));
+    let mut found = name_rows(person);
+    let born = person.birth_date.value.as_ref().and_then(|date| birth_days(date.expose()));
+    found.extend(born.map(|(first, days)| {
+        let class = period_class(0, days * MICROS_PER_DAY);
+        row(BY_BIRTH, FoundValue::Period { class }, first.saturating_mul(MICROS_PER_DAY))
+    }));
+    let address = person.address.value.as_ref().map(|address| plain(address.expose()));
+    let address = address.filter(|address| !address.is_empty());
+    found.extend(address.map(|text| row(BY_ADDRESS, FoundValue::Word(clipped(&text)), 0)));
     let phone = person.phone.value.as_ref().map(|phone| digits(phone.expose()));
     let phone = phone.filter(|digits| !digits.is_empty());
-    found.extend(phone.map(|phone| row(BY_PHONE, FoundValue::Whole(Phi::new(phone)), 0)));
+    found.extend(phone.map(|phone| row(BY_PHONE, FoundValue::Whole(clipped(&phone)), 0)));
     let is_somebody = !found.is_empty()
         || !person.identifiers.is_empty()
         || person.sex.value.is_some()

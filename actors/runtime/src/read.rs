@@ -7,5 +7,6 @@ pub mod older_writers;
 pub mod pace;
 pub(crate) mod page_view;
 pub mod query;
+pub mod reindex;
 pub mod trail;
 pub(crate) mod usage;

@@ -298,6 +298,7 @@ async fn shard_count(store: &Arc<dyn Store>, wanted: u16) -> Result<ShardCount, 
             alike::complete_mark(),
             found_people::complete_mark(),
             found::complete_mark(),
+            found::reindexed_mark(),
             stays::complete_mark(),
         ],
         ..CommitRequest::default()

@@ -45,7 +45,7 @@ mod record_pages;
 mod recorded;
 pub(crate) mod refuse;
 mod rehearse;
-mod renewed_snapshot;
+pub(crate) mod renewed_snapshot;
 pub(crate) mod respond;
 pub(crate) mod search;
 mod searching;
@@ -73,7 +73,7 @@ use crate::http::app::App;
 use crate::http::request::{self, BodyError, RequestHead};
 
 pub use importing::ImportFolder;
-pub use older::follow_older_writers;
+pub use older::{follow_older_writers, search_index_rows};
 pub(crate) use take::{RawWrite, rehearse, replay, take};
 
 /// The paths under `/fhir`.

@@ -53,4 +53,4 @@ pub mod subscriptions;
 mod usual;
 mod waiting;
 
-pub use fhir::follow_older_writers;
+pub use fhir::{follow_older_writers, search_index_rows};

@@ -34,9 +34,9 @@ mod words;
 mod query_test;
 
 pub use condition::{AskCodes, Condition, Criterion, Modifier, Prefix, Target, Wanted};
-pub use index::{IndexedResource, index};
+pub use index::{IndexedResource, index, index_some};
 pub use letters::plain;
-pub use matching::beginnings;
+pub use matching::{beginnings, word_starts};
 pub use order::{Sort, SortKey, compare};
 pub use parameters::{parameter, parameters, parameters_together};
 pub use problem::{ProblemKind, SearchProblem};

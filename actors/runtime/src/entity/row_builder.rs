@@ -87,6 +87,7 @@ impl<'a> RowBuilder<'a> {
         effects: Vec<Effect>,
         timers: &mut BTreeMap<String, i64>,
     ) {
+        let attached = self.rows.len();
         for effect in effects {
             match effect {
                 Effect::Send { to, notice } => self.send(now, to, notice),
@@ -114,7 +115,14 @@ impl<'a> RowBuilder<'a> {
                     self.rows.push(Mutation::set(index_key(self.entity, &entry), value));
                 }
                 Effect::ClearIndex(entry) => {
-                    self.rows.push(Mutation::clear(index_key(self.entity, &entry)));
+                    let key = index_key(self.entity, &entry);
+                    // A Patient resource that keeps a former name or number has the same row.
+                    let is_set = |row: &Mutation| matches!(row, Mutation::Set { key: set, .. } if *set == key);
+                    let is_shared = matches!(entry, IndexEntry::Found(_))
+                        && self.rows[..attached].iter().any(is_set);
+                    if !is_shared {
+                        self.rows.push(Mutation::clear(key));
+                    }
                 }
                 Effect::Erase => self.rows.extend(erased_rows(self.entity)),
             }

@@ -8,7 +8,7 @@ use schema_wire::journal::StoredResource;
 
 use crate::error::SubmitError;
 use crate::read::query;
-use crate::rows::found::{changed_row, complete_mark};
+use crate::rows::found::{changed_row, complete_mark, has_first_rows};
 use crate::rows::{Host, blob};
 
 /// Makes the rows of older resources, and notes that all are there. `rows` gives those of what is
@@ -20,6 +20,9 @@ pub async fn fill(
     node: &dyn Host,
     rows: &(dyn Fn(&EntityId, &StoredResource) -> Vec<Bytes> + Send + Sync),
 ) -> Result<(), SubmitError> {
+    if has_first_rows(&*node.store().begin().await?).await? {
+        return Ok(());
+    }
     let mut rest = keys::family_range(Family::Journal);
     while !node.is_ending() {
         let snapshot = node.store().begin().await?;

@@ -15,6 +15,7 @@ use schema_wire::journal::StoredResource;
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 use crate::rows::index::{damaged, page_range, scan};
+use crate::rows::pages::Pages;
 use crate::rows::{blob, entity_ref};
 
 pub use crate::rows::index::Found;
@@ -30,9 +31,8 @@ pub async fn by_identifier(
     tenant: &TenantId,
     value: &str,
 ) -> Result<Vec<EntityId>, SubmitError> {
-    let prefix = keys::index("identifier", tenant.as_str()).text(value).finish();
-    let found = scan(snapshot, tenant, prefix, 1, (None, PAGE_ITEMS_MAX)).await?;
-    let mut entities = found.entities;
+    let found = identified(snapshot, tenant, value).await?;
+    let mut entities: Vec<EntityId> = found.into_iter().map(|(_, entity)| entity).collect();
     entities.sort();
     entities.dedup();
     Ok(entities)
@@ -48,9 +48,12 @@ pub async fn identified(
     value: &str,
 ) -> Result<Vec<(String, EntityId)>, SubmitError> {
     let prefix = keys::index("identifier", tenant.as_str()).text(value).finish();
-    let rows = RangeQuery::forward(KeyRange::prefix(&prefix), PAGE_ITEMS_MAX);
+    let (mut pages, mut rows) = (Pages::new(KeyRange::prefix(&prefix)), Vec::new());
+    while let Some(page) = pages.next(snapshot).await? {
+        rows.extend(page);
+    }
     let mut found = Vec::new();
-    for (key, _) in snapshot.range(rows).await?.items {
+    for (key, _) in rows {
         let mut reader = TupleReader::new(&key[prefix.len()..]);
         let system = reader.text().map_err(damaged)?;
         let number = u8::try_from(reader.unsigned().map_err(damaged)?).unwrap_or(0);

@@ -174,5 +174,6 @@ async fn fill_one(
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(false)
+    // The caller must not record that every patient has its rows.
+    Err(SubmitError::OutcomeUnknown)
 }

@@ -22,6 +22,9 @@ const ORDER_MAX: i64 = i64::MAX / 4;
 /// The fact about a store that every resource has its rows.
 const COMPLETE: &str = "resources-found";
 
+/// The fact that the rows which earlier releases omitted were added; see `reindex`.
+pub(crate) const REINDEXED: &str = "resources-found-2";
+
 /// The place of a row among those that are read together; the same in every store.
 pub type Place = (i64, u64);
 
@@ -95,11 +98,22 @@ pub(crate) fn complete_mark() -> Mutation {
     Mutation::set(keys::meta(COMPLETE), Bytes::new())
 }
 
-/// Whether every resource has its rows. Those of earlier versions had none.
+/// Says of a new store that nothing is to be reindexed.
+pub(crate) fn reindexed_mark() -> Mutation {
+    Mutation::set(keys::meta(REINDEXED), Bytes::new())
+}
+
+/// Whether every resource has all its rows. Earlier releases wrote none, or only some.
 ///
 /// # Errors
 /// [`SubmitError`] when the store cannot be read.
 pub async fn is_complete(snapshot: &dyn Snapshot) -> Result<bool, SubmitError> {
+    let is_reindexed = snapshot.get(&keys::meta(REINDEXED)).await?.is_some();
+    Ok(is_reindexed && has_first_rows(snapshot).await?)
+}
+
+/// Whether no resource dates from a release that wrote no rows at all.
+pub(crate) async fn has_first_rows(snapshot: &dyn Snapshot) -> Result<bool, SubmitError> {
     Ok(snapshot.get(&keys::meta(COMPLETE)).await?.is_some())
 }
 

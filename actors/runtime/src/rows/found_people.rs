@@ -31,8 +31,10 @@ pub async fn is_complete(snapshot: &dyn Snapshot) -> Result<bool, ReadError> {
 /// # Errors
 /// [`SubmitError`] when the store refuses or a patient does not load.
 pub async fn fill(node: &dyn Host) -> Result<u64, SubmitError> {
-    fn rows(patient: &EntityId, person: &Demographics) -> Vec<Bytes> {
-        found::rows(person).iter().map(|found| found_row(patient, found)).collect()
-    }
     fill_missing(node, Missing { done: keys::meta(COMPLETE), rows }).await
+}
+
+/// The rows of a person.
+pub(crate) fn rows(patient: &EntityId, person: &Demographics) -> Vec<Bytes> {
+    found::rows(person).iter().map(|found| found_row(patient, found)).collect()
 }

@@ -5,14 +5,14 @@
 use std::collections::BTreeSet;
 
 use actors_core::{Found, FoundValue, found_by};
-use actors_patient::found::{BY_NAME, BY_PHONE, EVERYBODY, digits};
+use actors_patient::found::{BY_OVERFLOW, EVERYBODY, PARAMETER_ROWS_MAX, digits, overflow_row};
 use actors_runtime::found::{found_row, period_class};
 use actors_store::Mutation;
 use bytes::Bytes;
 use schema_fhir::Reference;
-use schema_r4::definitions::SearchKind;
+use schema_r4::definitions::{SearchKind, SearchParameter};
 use schema_r4::search::{
-    self, IndexedResource, ReferenceValue, SearchValue, beginnings, parameter,
+    self, IndexedResource, ReferenceValue, SearchValue, parameter, plain, word_starts,
 };
 use schema_types::Decimal;
 use schema_types::ids::{EntityId, EntityKind};
@@ -21,8 +21,6 @@ use serde_json::Value;
 
 /// Bytes of a text in a row; longer ones are found by what fits.
 const TEXT_BYTES_MAX: usize = 128;
-/// Rows of one resource; one with more is found by the first ones, and by whatever looks at all.
-const ROWS_MAX: usize = 2_000;
 
 /// What stands in rows for a reference to something within the resource.
 pub(super) const CONTAINED: &str = "#";
@@ -49,7 +47,12 @@ pub(super) fn has_rows(resource_type: &str, code: &str) -> bool {
     let is_left_out = match resource_type {
         "Observation" => is_value || NOT_OF_OBSERVATIONS.contains(&code),
         // Of these the person's own rows and identifiers tell.
-        "Patient" => matches!(code, "identifier" | "gender" | "active" | "deceased" | "telecom"),
+        "Patient" => {
+            matches!(
+                code,
+                "identifier" | "gender" | "active" | "deceased" | "death-date" | "telecom"
+            )
+        }
         _ => false,
     };
     !is_common && !is_left_out
@@ -77,51 +80,84 @@ fn set(key: Bytes) -> Mutation {
     Mutation::set(key, Bytes::new())
 }
 
-/// The rows of a resource that an entity keeps.
-pub(super) fn rows(owner: &EntityId, resource: &Value) -> BTreeSet<Bytes> {
-    let indexed = search::index(resource);
-    let begins = begin(&indexed);
-    let is_patient = owner.kind() == EntityKind::Patient;
-    let mut found = Vec::new();
-    for (code, value) in &indexed.values {
-        // What an entity keeps of its own is found with it.
-        let is_own = matches!(value, SearchValue::Reference(to)
-            if is_patient && to.resource_type == "Patient" && to.id == owner.key());
-        // A person has these by whatever interface they are known.
-        let is_own = is_own
-            || indexed.resource_type == "Patient"
-                && matches!(*code, "name" | "family" | "given" | "phone");
-        if has_rows(&indexed.resource_type, code) && !is_own && found.len() < ROWS_MAX {
-            let by = found_by(&indexed.resource_type, code);
-            values(&indexed, code, value, |value, order| {
-                let order = order.unwrap_or(begins);
-                found.push(Found { by, value, order, id: indexed.id.clone() });
-            });
-        }
-    }
-    let mut rows: BTreeSet<Bytes> = found.iter().map(|found| found_row(owner, found)).collect();
-    if indexed.resource_type == "Patient" {
-        rows.extend(person_rows(owner, &indexed));
-    }
-    rows
+/// Whether a parameter of Patient is served by the rows of `name`.
+pub(super) fn is_person_name(resource_type: &str, code: &str) -> bool {
+    resource_type == "Patient" && matches!(code, "name" | "family" | "given" | "phonetic")
 }
 
-/// What a Patient shares with people who are known by other interfaces.
-fn person_rows(owner: &EntityId, person: &IndexedResource) -> Vec<Bytes> {
-    let row = |by, value| Found { by, value, order: 0, id: person.id.clone() };
-    let mut found = vec![row(EVERYBODY, FoundValue::Whole(Phi::new(String::new())))];
-    for value in person.of("phone") {
-        let SearchValue::Token(token) = value else { continue };
-        found.push(row(BY_PHONE, FoundValue::Whole(Phi::new(digits(&token.code)))));
+/// The rows of a resource that an entity keeps.
+pub(super) fn rows(owner: &EntityId, resource: &Value) -> BTreeSet<Bytes> {
+    let indexed = indexed(resource);
+    entries(owner, &indexed).iter().map(|found| found_row(owner, found)).collect()
+}
+
+/// The same if an earlier release may have omitted some of them; otherwise none. It stopped at
+/// [`PARAMETER_ROWS_MAX`] rows per resource, lost former names of patients, and had fewer rows for
+/// references that are not relative.
+pub(super) fn rows_to_reindex(owner: &EntityId, resource: &Value) -> BTreeSet<Bytes> {
+    let indexed = indexed(resource);
+    let entries = entries(owner, &indexed);
+    let is_affected = indexed.resource_type == "Patient"
+        || indexed.values.len().max(entries.len()) >= PARAMETER_ROWS_MAX
+        || entries.iter().any(|found| found.by == BY_OVERFLOW)
+        || indexed.values.iter().any(|(_, value)| {
+            matches!(value, SearchValue::Reference(to)
+                if to.url.starts_with('#') || !to.url.is_empty() && !to.id.is_empty())
+        });
+    entries.iter().filter(|_| is_affected).map(|found| found_row(owner, found)).collect()
+}
+
+/// The values that can have rows: of each parameter one more than fit, to detect an overflow.
+fn indexed(resource: &Value) -> IndexedResource {
+    let of = resource.get("resourceType").and_then(Value::as_str).unwrap_or_default();
+    let is_selected = |parameter: &SearchParameter| match parameter.kind {
+        SearchKind::Composite | SearchKind::Special => false,
+        SearchKind::Reference => true,
+        SearchKind::String if is_person_name(of, parameter.code) => parameter.code == "name",
+        SearchKind::String
+        | SearchKind::Token
+        | SearchKind::Date
+        | SearchKind::Number
+        | SearchKind::Quantity
+        | SearchKind::Uri => has_rows(of, parameter.code),
+    };
+    search::index_some(resource, &is_selected, PARAMETER_ROWS_MAX + 1)
+}
+
+fn entries(owner: &EntityId, indexed: &IndexedResource) -> Vec<Found> {
+    let (of, begins) = (indexed.resource_type.as_str(), begin(indexed));
+    let mut all = Vec::new();
+    for group in indexed.values.chunk_by(|one, other| one.0 == other.0) {
+        let Some((code, _)) = group.first() else { continue };
+        let by = found_by(of, code);
+        let mut found = Vec::new();
+        // Dates and numbers overflow by their values alone, see `places`.
+        let mut is_overflow = group.len() > PARAMETER_ROWS_MAX;
+        for (_, value) in group {
+            if is_overflow {
+                break;
+            }
+            values((owner, indexed), code, value, |value, order| {
+                found.push(Found {
+                    by,
+                    value,
+                    order: order.unwrap_or(begins),
+                    id: indexed.id.clone(),
+                });
+            });
+            is_overflow =
+                matches!(value, SearchValue::String(_)) && found.len() > PARAMETER_ROWS_MAX;
+        }
+        match is_overflow {
+            true => all.push(overflow_row(by, begins, indexed.id.clone())),
+            false => all.append(&mut found),
+        }
     }
-    for value in person.of("name") {
-        let (SearchValue::String(text), Some(name)) = (value, parameter("Patient", "name")) else {
-            continue;
-        };
-        let words = beginnings(name, text).into_iter();
-        found.extend(words.map(|word| row(BY_NAME, FoundValue::Word(Phi::new(clipped(word))))));
+    if of == "Patient" {
+        let value = FoundValue::Whole(Phi::new(String::new()));
+        all.push(Found { by: EVERYBODY, value, order: 0, id: indexed.id.clone() });
     }
-    found.iter().map(|found| found_row(owner, found)).collect()
+    all
 }
 
 /// The parameter by whose dates resources of a type are in order.
@@ -152,33 +188,41 @@ pub(super) fn begin(resource: &IndexedResource) -> i64 {
 
 /// The rows of one value: what they hold, and their place when that is not the resource's.
 fn values(
-    resource: &IndexedResource,
+    (owner, resource): (&EntityId, &IndexedResource),
     code: &str,
     value: &SearchValue,
     mut row: impl FnMut(FoundValue, Option<i64>),
 ) {
-    let whole = |text: &str| FoundValue::Whole(Phi::new(clipped(text.to_owned())));
+    let of = resource.resource_type.as_str();
+    let whole = |text: &str| FoundValue::Whole(Phi::new(clipped(text)));
     match value {
         SearchValue::Token(token) if token.code.is_empty() => {}
+        SearchValue::Token(token) if (of, code) == ("Patient", "phone") => {
+            row(whole(&digits(&token.code)), None);
+        }
         SearchValue::Token(token) => row(whole(&token.code.to_lowercase()), None),
+        // A chain is evaluated within the resource.
+        SearchValue::Reference(to) if to.url.starts_with('#') => row(whole(CONTAINED), None),
         SearchValue::Reference(to) => {
+            // A patient's own resources are found through the patient's record.
+            let is_own = owner.kind() == EntityKind::Patient
+                && to.resource_type == "Patient"
+                && to.id == owner.key();
+            if is_own || !has_rows(of, code) {
+                return;
+            }
             let mut to = to.clone();
             kept_here(&mut to);
-            if to.url.starts_with('#') {
-                // What is contained answers for itself.
-                return row(whole(CONTAINED), None);
-            }
-            if to.url.is_empty() && !to.id.is_empty() {
-                row(whole(&to.id), None);
-            } else if !to.url.is_empty() {
-                row(whole(&to.url), None);
+            // An absolute reference may be to this server, and is then searched by its id.
+            for text in [&to.url, &to.id].into_iter().filter(|text| !text.is_empty()) {
+                row(whole(text), None);
             }
         }
         SearchValue::Uri(address) => row(whole(address), None),
         SearchValue::String(text) => {
-            let known = parameter(&resource.resource_type, code);
-            let words = known.map_or_else(Vec::new, |known| beginnings(known, text));
-            for word in words {
+            let text = plain(text);
+            let words = parameter(of, code).into_iter().flat_map(|known| word_starts(known, &text));
+            for word in words.take(PARAMETER_ROWS_MAX + 1) {
                 row(FoundValue::Word(Phi::new(clipped(word))), None);
             }
         }
@@ -208,11 +252,14 @@ pub(super) fn kept_here(to: &mut ReferenceValue) {
 }
 
 /// Where the rows of a parameter stand that have places of their own, and how far each reaches.
+/// A resource with an overflow row has none.
 pub(super) fn places(resource: &IndexedResource, by: u32) -> Vec<(i64, i64)> {
     let mut found = Vec::new();
-    for (code, value) in &resource.values {
-        if found_by(&resource.resource_type, code) != by {
-            continue;
+    let own =
+        resource.values.iter().filter(|(code, _)| found_by(&resource.resource_type, code) == by);
+    for (count, (_, value)) in own.enumerate() {
+        if count >= PARAMETER_ROWS_MAX {
+            return Vec::new();
         }
         match value {
             SearchValue::Date(period) => found.push((period.begin, period.end)),
@@ -231,9 +278,8 @@ pub(super) fn places(resource: &IndexedResource, by: u32) -> Vec<(i64, i64)> {
 }
 
 /// A text as far as it stands in a row.
-pub(super) fn clipped(mut text: String) -> String {
-    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-    text
+pub(super) fn clipped(text: &str) -> String {
+    text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
 }
 
 /// The place of a number: the order of the floating point numbers next to it.

@@ -1,13 +1,13 @@
-//! Resources that earlier versions stored without the rows of `found`: those are made in the
-//! background when somebody searches. Until all are there no search over many records is answered,
-//! for it would leave out what is there. What nodes of such a version store beside this one gets
-//! its rows before each search (UPG-1).
+//! Resources that earlier releases stored without some or all rows of `found`: the rows are added
+//! in the background from the start of the node. Until all are there searches are answered with
+//! "try again", because they would omit stored resources (LOSS-1). What nodes of such a release
+//! store concurrently gets its rows before each search (UPG-1).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use actors_core::RecordForm;
-use actors_runtime::{SubmitError, found as rows_of, found_people, older, older_writers};
+use actors_runtime::{SubmitError, found as rows_of, found_people, older, older_writers, reindex};
 use bytes::Bytes;
 use schema_types::ids::EntityId;
 use schema_wire::journal::StoredResource;
@@ -43,9 +43,28 @@ async fn has_all(gateway: &Gateway) -> Result<bool, SubmitError> {
     Ok(rows_of::is_complete(&*snapshot).await? && found_people::is_complete(&*snapshot).await?)
 }
 
+/// The search index rows of a stored resource, as keys; none for a deletion.
+///
+/// # Errors
+/// [`SubmitError::Damaged`] when the stored body is not a resource.
+pub fn search_index_rows(
+    owner: &EntityId,
+    stored: &StoredResource,
+) -> Result<Vec<Bytes>, SubmitError> {
+    let resource = stored::shown(stored, owner)?;
+    Ok(resource.iter().flat_map(|resource| found::rows(owner, resource)).collect())
+}
+
+/// A corrupt resource has no rows: it cannot be returned, and must not block all searches.
 fn rows(owner: &EntityId, stored: &StoredResource) -> Vec<Bytes> {
-    let shown = stored::shown(stored, owner).ok().flatten();
-    shown.map_or_else(Vec::new, |resource| found::rows(owner, &resource).into_iter().collect())
+    search_index_rows(owner, stored).unwrap_or_else(|error| {
+        tracing::error!(code = %error.code(), "a corrupt resource cannot be indexed");
+        Vec::new()
+    })
+}
+
+fn rows_to_reindex(owner: &EntityId, stored: &StoredResource) -> Vec<Bytes> {
+    stored::json(stored).iter().flat_map(|body| found::rows_to_reindex(owner, body)).collect()
 }
 
 /// Makes sure that everything can be found.
@@ -61,7 +80,8 @@ pub(super) async fn complete(gateway: &Gateway) -> Result<(), ApiError> {
         let filling = tokio::spawn(async move {
             let filled = async {
                 found_people::fill(&runtime).await?;
-                older::fill(&runtime, &rows).await
+                older::fill(&runtime, &rows).await?;
+                reindex::run(&runtime, &rows_to_reindex).await
             };
             if let Err(error) = filled.await {
                 tracing::warn!(error = %error, "older resources cannot all be found yet");
@@ -76,8 +96,12 @@ pub(super) async fn complete(gateway: &Gateway) -> Result<(), ApiError> {
     Err(ApiError::overloaded("older data is being made ready for searches", RETRY_AFTER_MS))
 }
 
-/// Follows what nodes of an earlier version store, until there are none any more.
+/// Completes the index, then follows what nodes of an earlier version store, until there are none
+/// any more.
 pub async fn follow_older_writers(gateway: &Gateway) {
+    while Box::pin(complete(gateway)).await.is_err() {
+        tokio::time::sleep(Duration::from_millis(RETRY_AFTER_MS)).await;
+    }
     loop {
         match follow_once(gateway).await {
             Ok(true) => return,

@@ -95,9 +95,9 @@ impl Finder {
         Some(members)
     }
 
-    fn find(&self, resource: Place<'_>, found: &mut Vec<SearchValue>) {
+    fn find(&self, resource: Place<'_>, found: &mut Vec<SearchValue>, most: usize) {
         if self.parameter.kind != SearchKind::Composite {
-            evaluate(&self.expression, self.parameter.kind, resource, found);
+            evaluate(&self.expression, self.parameter.kind, resource, (found, most));
             found.retain(|value| self.is_meant(value));
             return;
         }
@@ -107,7 +107,7 @@ impl Finder {
                 // The last part is most often missing: looked at first, it spares the others.
                 for (kind, expression) in parts.iter().rev() {
                     let mut values = Vec::new();
-                    evaluate(expression, *kind, place, &mut values);
+                    evaluate(expression, *kind, place, (&mut values, most));
                     if values.is_empty() {
                         return;
                     }
@@ -187,28 +187,42 @@ pub(super) fn elements_of(resource_type: &str, code: &str) -> Vec<&'static str> 
 /// Everything that a resource is found by: the values of each search parameter of its type.
 #[must_use]
 pub fn index(resource: &Value) -> IndexedResource {
+    let indexed = index_some(resource, &|_| true, usize::MAX);
+    let contained = resource.get("contained").map(items).into_iter().flatten();
+    // What a document or message is about: `Bundle?composition.date=...`.
+    let first = resource.pointer("/entry/0/resource").filter(|_| indexed.resource_type == "Bundle");
+    let contained = contained.chain(first).map(index).collect();
+    IndexedResource { contained, ..indexed }
+}
+
+/// The first `values_max` values of each selected parameter, without contained resources. Memory
+/// does not grow with the number of values in the resource.
+#[must_use]
+pub fn index_some(
+    resource: &Value,
+    is_selected: &dyn Fn(&SearchParameter) -> bool,
+    values_max: usize,
+) -> IndexedResource {
     let text = |name: &str| resource.get(name).and_then(Value::as_str).unwrap_or_default();
     let (resource_type, id) = (text("resourceType").to_owned(), text("id").to_owned());
     let place = Place { resource, value: resource, of: "Resource" };
     let (mut values, mut found) = (Vec::new(), Vec::new());
     let finders = finders(&resource_type).into_iter();
-    for finder in finders.flat_map(|finders| finders.for_members(resource)) {
-        finder.find(place, &mut found);
+    let finders = finders.flat_map(|finders| finders.for_members(resource));
+    for finder in finders.filter(|finder| is_selected(finder.parameter)) {
+        finder.find(place, &mut found, values_max);
+        found.truncate(values_max);
         values.extend(found.drain(..).map(|value| (finder.parameter.code, value)));
     }
-    let contained = resource.get("contained").map(items).into_iter().flatten();
-    // What a document or message is about: `Bundle?composition.date=...`.
-    let first = resource.pointer("/entry/0/resource").filter(|_| resource_type == "Bundle");
-    let contained = contained.chain(first).map(index).collect();
-    IndexedResource { resource_type, id, values, contained }
+    IndexedResource { resource_type, id, values, contained: Vec::new() }
 }
 
-/// Appends what an expression finds as values of a kind.
+/// Appends what an expression finds as values of a kind, until there are `most`.
 fn evaluate(
     expression: &Expression,
     kind: SearchKind,
     from: Place<'_>,
-    found: &mut Vec<SearchValue>,
+    (found, most): (&mut Vec<SearchValue>, usize),
 ) {
     for route in expression.routes() {
         if matches!(expression, Expression::IsThere(_)) {
@@ -216,15 +230,24 @@ fn evaluate(
             route.walk(from, &mut |place| is_there |= *place.value != Value::Bool(false));
             found.push(SearchValue::Token(token::truth(is_there)));
         } else {
-            route.walk(from, &mut |place| push(kind, route.value_set, place, found));
+            route.walk(from, &mut |place| push(kind, route.value_set, place, (found, most)));
         }
     }
 }
 
-fn push(kind: SearchKind, value_set: &str, place: Place<'_>, found: &mut Vec<SearchValue>) {
+fn push(
+    kind: SearchKind,
+    value_set: &str,
+    place: Place<'_>,
+    (found, most): (&mut Vec<SearchValue>, usize),
+) {
     let Place { value, of, .. } = place;
+    let room = most.saturating_sub(found.len());
+    if room == 0 {
+        return;
+    }
     match kind {
-        SearchKind::Token => token::push(value, of, value_set, found),
+        SearchKind::Token => token::push(value, of, value_set, (found, room)),
         SearchKind::Date => found.extend(moment::covered(value, of).map(SearchValue::Date)),
         SearchKind::Number => found.extend(number::stated(value, of).map(SearchValue::Number)),
         SearchKind::Quantity => found.extend(number::stated(value, of).map(SearchValue::Quantity)),
@@ -239,7 +262,7 @@ fn push(kind: SearchKind, value_set: &str, place: Place<'_>, found: &mut Vec<Sea
             }
             found.push(SearchValue::Uri(address.to_owned()));
         }
-        SearchKind::String => push_texts(value, of, found),
+        SearchKind::String => push_texts(value, of, (found, room)),
         SearchKind::Special => found.extend(number::position(value)),
         // Only composites have parts, and those are no composites.
         SearchKind::Composite => {}
@@ -247,7 +270,7 @@ fn push(kind: SearchKind, value_set: &str, place: Place<'_>, found: &mut Vec<Sea
 }
 
 /// The texts of a value: of a name or an address each part.
-fn push_texts(value: &Value, of: &str, found: &mut Vec<SearchValue>) {
+fn push_texts(value: &Value, of: &str, (found, room): (&mut Vec<SearchValue>, usize)) {
     const NAME: &[&str] = &["text", "family", "given", "prefix", "suffix"];
     const ADDRESS: &[&str] =
         &["text", "line", "city", "district", "state", "postalCode", "country"];
@@ -261,7 +284,7 @@ fn push_texts(value: &Value, of: &str, found: &mut Vec<SearchValue>) {
     };
     for part in parts {
         let texts = value.get(part).map(items).into_iter().flatten().filter_map(Value::as_str);
-        found.extend(texts.map(|text| SearchValue::String(text.to_owned())));
+        found.extend(texts.take(room).map(|text| SearchValue::String(text.to_owned())));
     }
 }
 

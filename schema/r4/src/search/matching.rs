@@ -16,10 +16,17 @@ use crate::definitions::{SearchKind, SearchParameter};
 #[must_use]
 pub fn beginnings(parameter: &SearchParameter, text: &str) -> Vec<String> {
     let text = plain(text);
-    let words = if is_name(parameter) { text.match_indices(' ').collect() } else { Vec::new() };
-    let later = words.into_iter().filter_map(|(at, space)| text.get(at + space.len()..));
-    let later: Vec<String> = later.map(str::to_owned).collect();
-    std::iter::once(text).chain(later).filter(|text| !text.is_empty()).collect()
+    word_starts(parameter, &text).map(str::to_owned).collect()
+}
+
+/// [`beginnings`] of a text that is [`plain`] already, without copying them.
+pub fn word_starts<'a>(
+    parameter: &SearchParameter,
+    text: &'a str,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    let words = is_name(parameter).then(|| text.match_indices(' ')).into_iter().flatten();
+    let later = words.filter_map(|(at, space)| text.get(at + space.len()..));
+    std::iter::once(text).chain(later).filter(|text| !text.is_empty())
 }
 
 impl Condition {

@@ -17,12 +17,17 @@ fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// The tokens of an element; `value_set` is where a `code` is from.
-pub(super) fn push(value: &Value, of: &str, value_set: &str, found: &mut Vec<SearchValue>) {
+/// The tokens of an element, of at most `room` codings; `value_set` is where a `code` is from.
+pub(super) fn push(
+    value: &Value,
+    of: &str,
+    value_set: &str,
+    (found, room): (&mut Vec<SearchValue>, usize),
+) {
     let token = match of {
         "CodeableConcept" => {
             let codings = value.get("coding").map(items).into_iter().flatten();
-            found.extend(codings.map(|coding| SearchValue::Token(coded(coding))));
+            found.extend(codings.take(room).map(|coding| SearchValue::Token(coded(coding))));
             Token { text: text(value, "text").to_owned(), ..Token::default() }
         }
         "Coding" => coded(value),
@@ -108,7 +113,7 @@ mod tests {
 
     fn tokens(value: &Value, of: &str, value_set: &str) -> Vec<(String, String, String)> {
         let mut found = Vec::new();
-        push(value, of, value_set, &mut found);
+        push(value, of, value_set, (&mut found, usize::MAX));
         let parts = |value| {
             let SearchValue::Token(token) = value else { return None };
             Some((token.system, token.code, token.text))

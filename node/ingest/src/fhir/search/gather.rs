@@ -199,7 +199,8 @@ impl Library<'_> {
                     let after = Some(candidate.place);
                     let here = Cursor { of: number, way, after, total: None };
                     if self.is_tired() {
-                        if wanted.counted_max == SEARCH_SORTED_MAX {
+                        // Without a cursor that has moved on, the page would pass for the last.
+                        if wanted.counted_max == SEARCH_SORTED_MAX || last == from {
                             self.check_effort()?;
                         }
                         next = last;

@@ -1,6 +1,6 @@
 //! What comes along with matches: resources that they refer to, and those that refer to them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actors_runtime::moments::Direction;
@@ -11,7 +11,7 @@ use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 
 use super::library::{FoundMatch, Library};
-use super::stream::Merged;
+use super::stream::{Merged, Stream};
 use crate::error::ApiError;
 use crate::http::limits::INCLUDED_MAX;
 
@@ -28,25 +28,28 @@ impl Library<'_> {
         let mut known: BTreeSet<ResourceKey> = matches.iter().map(|one| one.key()).collect();
         let mut included: Vec<Arc<FoundMatch>> = Vec::new();
         let mut latest: Vec<Arc<FoundMatch>> = matches.to_vec();
-        for step in 0..STEPS_MAX {
+        for step in 0..=STEPS_MAX {
             let mut added = Vec::new();
             for include in includes.iter().filter(|one| step == 0 || one.is_iterative) {
-                for from in &latest {
-                    let found = if include.is_reverse {
-                        Box::pin(self.referring(include, from)).await?
-                    } else {
-                        Box::pin(self.referred(include, from)).await?
-                    };
-                    added.extend(found.into_iter().filter(|one| known.insert(one.key())));
+                let mut found = Vec::new();
+                if include.is_reverse {
+                    found = Box::pin(self.referring(include, &latest)).await?;
                 }
+                for from in latest.iter().filter(|_| !include.is_reverse) {
+                    found.extend(Box::pin(self.referred(include, from)).await?);
+                }
+                added.extend(found.into_iter().filter(|one| known.insert(one.key())));
                 if included.len() + added.len() > INCLUDED_MAX {
-                    let reason = "more resources come along than a page may have; lower _count";
-                    let problem = FhirError::new(ErrorCode::EntityLimit, "_include", reason);
-                    return Err(problem.with_issue_type("too-costly").into());
+                    return Err(too_many());
                 }
             }
             if added.is_empty() {
                 break;
+            }
+            if step == STEPS_MAX {
+                return Err(too_costly(&format!(
+                    ":iterate follows at most {STEPS_MAX} references"
+                )));
             }
             included.extend(added.iter().cloned());
             latest = added;
@@ -75,42 +78,74 @@ impl Library<'_> {
         Ok(found)
     }
 
+    /// The resources that refer to any of `targets`.
     async fn referring(
         &self,
         include: &Include,
-        to: &FoundMatch,
+        targets: &[Arc<FoundMatch>],
     ) -> Result<Vec<Arc<FoundMatch>>, ApiError> {
-        let target = to.indexed.resource_type.as_str();
-        let mut found = Vec::new();
-        for of in resource_types().iter().filter(|of| include.source.is_none_or(|one| one == **of))
-        {
-            let can_refer = |one: &&SearchParameter| {
+        let mut found = BTreeMap::new();
+        let going = (Direction::Back, None);
+        let types =
+            resource_types().iter().filter(|of| include.source.is_none_or(|one| one == **of));
+        for of in types {
+            let is_meant = |one: &&SearchParameter| {
                 one.kind == SearchKind::Reference
                     && include.parameter.is_none_or(|wanted| wanted.code == one.code)
-                    && (one.targets.is_empty() || one.targets.contains(&target))
             };
-            for parameter in parameters(of).filter(can_refer) {
-                let criterion = Criterion {
-                    parameter,
-                    modifier: Modifier::None,
-                    values: vec![super::reference_to(&to.key())],
+            for parameter in parameters(of).filter(is_meant) {
+                let refers = |values| {
+                    Condition::Own(Criterion { parameter, modifier: Modifier::None, values })
                 };
-                let refers = Condition::Own(criterion);
-                let going = (Direction::Back, None);
-                let Some(streams) = self.way(of, &refers, going).await? else { continue };
-                let mut merged = Merged::new(streams, going.0);
-                while let Some(candidate) = merged.next(&self.snapshot).await? {
-                    self.check_effort()?;
-                    let Some(one) = self.prove(&candidate).await? else { continue };
-                    if self.holds(&refers, &one).await? {
-                        found.push(one);
+                let can_refer = |to: &&Arc<FoundMatch>| {
+                    let target = to.indexed.resource_type.as_str();
+                    parameter.targets.is_empty() || parameter.targets.contains(&target)
+                };
+                let mut unindexed = Vec::new();
+                for to in targets.iter().filter(can_refer) {
+                    let wanted = super::reference_to(&to.key());
+                    let condition = refers(vec![wanted.clone()]);
+                    match self.way(of, &condition, going).await? {
+                        Some(streams) => self.collect(streams, &condition, &mut found).await?,
+                        None => unindexed.push(wanted),
                     }
-                    if found.len() > INCLUDED_MAX {
-                        return Ok(found);
-                    }
+                }
+                // One scan of the type serves all targets for which there is no index.
+                if !unindexed.is_empty() {
+                    let streams = self.whole_type(of, false, going);
+                    self.collect(streams, &refers(unindexed), &mut found).await?;
                 }
             }
         }
-        Ok(found)
+        Ok(found.into_values().collect())
     }
+
+    /// Adds the candidates that meet a condition.
+    async fn collect(
+        &self,
+        streams: Vec<Stream>,
+        condition: &Condition,
+        found: &mut BTreeMap<ResourceKey, Arc<FoundMatch>>,
+    ) -> Result<(), ApiError> {
+        let mut merged = Merged::new(streams, Direction::Back);
+        while let Some(candidate) = merged.next(&self.snapshot).await? {
+            self.check_effort()?;
+            let Some(one) = self.prove(&candidate).await? else { continue };
+            if self.holds(condition, &one).await? {
+                found.insert(one.key(), one);
+            }
+            if found.len() > INCLUDED_MAX {
+                return Err(too_many());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn too_many() -> ApiError {
+    too_costly("more resources come along than a page may have; lower _count")
+}
+
+fn too_costly(reason: &str) -> ApiError {
+    FhirError::new(ErrorCode::EntityLimit, "_include", reason).with_issue_type("too-costly").into()
 }

@@ -2,7 +2,7 @@
 //! each resource that they name is looked at.
 
 use actors_core::found_by;
-use actors_patient::found::{BY_NAME, BY_PHONE, digits};
+use actors_patient::found::{BY_NAME, BY_OVERFLOW, BY_PHONE, digits};
 use actors_runtime::found::{FIRST_LETTERS, Sought, classes_within};
 use schema_r4::definitions::SearchKind;
 use schema_r4::search::{
@@ -11,7 +11,7 @@ use schema_r4::search::{
 use schema_types::Decimal;
 
 use super::units::has_other_units;
-use crate::fhir::found::{clipped, has_rows, number_place};
+use crate::fhir::found::{clipped, has_rows, is_person_name, number_place};
 
 /// Values of one condition up to which each is looked up; more are compared instead.
 const VALUES_MAX: usize = 256;
@@ -31,8 +31,13 @@ pub(super) struct Lookup {
 
 impl Lookup {
     pub(super) fn whole(by: u32, text: String) -> Self {
-        let sought = Sought::Whole(clipped(text));
+        let sought = Sought::Whole(clipped(&text));
         Self { by, sought, within: ANYWHERE, reaches: None }
+    }
+
+    /// The resources with too many values of parameter `by` to have a row for each.
+    pub(super) fn overflow(by: u32) -> Self {
+        Self::whole(BY_OVERFLOW, by.to_string())
     }
 }
 
@@ -40,7 +45,10 @@ impl Lookup {
 pub(super) fn lookups(resource_type: &str, criterion: &Criterion) -> Option<Vec<Lookup>> {
     let is_found = match &criterion.modifier {
         Modifier::None | Modifier::Exact | Modifier::In => true,
-        Modifier::Above | Modifier::Below => criterion.parameter.kind == SearchKind::Token,
+        // A media type is below itself with any parameters, which have other rows.
+        Modifier::Above | Modifier::Below => {
+            criterion.values.iter().all(|wanted| matches!(wanted, Wanted::Codes(_)))
+        }
         Modifier::Missing(_)
         | Modifier::Contains
         | Modifier::Text
@@ -52,6 +60,8 @@ pub(super) fn lookups(resource_type: &str, criterion: &Criterion) -> Option<Vec<
         | Modifier::Ends
         | Modifier::Ordered(_) => false,
     };
+    // Positions have no rows.
+    let is_found = is_found && criterion.parameter.kind != SearchKind::Special;
     if !is_found || criterion.values.len() > VALUES_MAX {
         return None;
     }
@@ -97,12 +107,11 @@ fn of_value((resource_type, code): (&str, &str), by: u32, wanted: &Wanted) -> Op
         Wanted::Reference(to) if !to.id.is_empty() => vec![Lookup::whole(by, to.id.clone())],
         Wanted::Uri(address) => vec![Lookup::whole(by, address.clone())],
         Wanted::String(text) => {
-            let begins = clipped(plain(text));
+            let begins = clipped(&plain(text));
             if begins.chars().count() < FIRST_LETTERS {
                 return None;
             }
-            let is_name = matches!(code, "name" | "family" | "given") && resource_type == "Patient";
-            let by = if is_name { BY_NAME } else { by };
+            let by = if is_person_name(resource_type, code) { BY_NAME } else { by };
             let sought = Sought::Begins(begins);
             vec![Lookup { by, sought, within: ANYWHERE, reaches: None }]
         }
@@ -213,6 +222,8 @@ mod tests {
             ("Practitioner", "family", "Ma", None),
             ("RiskAssessment", "probability", "gt0.8", Some(1)),
             ("Patient", "phone", "+34 91", Some(1)),
+            ("Location", "near", "50|7|10|km", None),
+            ("DocumentReference", "contenttype:below", "text/xml", None),
             ("Task", "status", "requested", Some(1)),
         ];
         for (resource_type, name, value, expected) in cases {

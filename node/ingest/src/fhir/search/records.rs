@@ -17,7 +17,7 @@ use super::lookup::{all_times, lookups};
 use super::stream::{Candidate, ObservationStream, Proof, Stream, list, observed};
 use super::ways::Going;
 use crate::error::ApiError;
-use crate::fhir::found::main_date;
+use crate::fhir::found::{has_rows, main_date};
 use crate::fhir::{identified, index};
 use crate::history::{self, History, HistoryQuery};
 use crate::hl7::complete_stays;
@@ -113,27 +113,34 @@ impl Library<'_> {
         criterion: &Criterion,
         going: Going,
     ) -> Result<Option<Vec<Stream>>, ApiError> {
-        let mut people = Vec::new();
+        let (gateway, code) = (self.searcher.gateway, criterion.parameter.code);
+        let (mut people, mut has_others) = (Vec::new(), false);
         for wanted in &criterion.values {
             let Wanted::Reference(to) = wanted else { return Ok(None) };
             let is_here = to.url.is_empty() && !to.id.is_empty();
-            let gateway = self.searcher.gateway;
             let owner = match to.resource_type.as_str() {
                 "Patient" if is_here => Some(gateway.patient(&to.id)),
-                "Encounter" if is_here && resource_type == "Observation" => {
+                "Encounter" if is_here && (resource_type, code) == ("Observation", "encounter") => {
                     let owner = index::owner(&self.snapshot, &gateway.tenant, "Encounter", &to.id);
                     owner.await?.map(|owner| owner.entity)
                 }
-                _ => return Ok(None),
+                _ => None,
             };
-            people.extend(owner.filter(|owner| owner.kind() == EntityKind::Patient));
+            match owner.filter(|owner| owner.kind() == EntityKind::Patient) {
+                Some(person) => people.push(person),
+                None => has_others = true,
+            }
+        }
+        // Rows omit the references to a resource's own patient, and records have only those.
+        let elsewhere = lookups(resource_type, criterion);
+        let needs_rows = has_others || has_rows(resource_type, code);
+        if people.is_empty() || elsewhere.is_none() && needs_rows {
+            return Ok(None);
         }
         people.sort();
         people.dedup();
         let mut streams = self.of_people(resource_type, people, going).await?;
-        if let Some(elsewhere) = lookups(resource_type, criterion) {
-            streams.extend(self.rows(resource_type, elsewhere, going));
-        }
+        streams.extend(self.rows(resource_type, elsewhere.unwrap_or_default(), going));
         Ok(Some(streams))
     }
 

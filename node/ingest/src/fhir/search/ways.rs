@@ -2,6 +2,8 @@
 //! and without any the whole type. A way is known by its number, so that the next page takes the
 //! same.
 
+use std::collections::BTreeSet;
+
 use actors_core::found_by;
 use actors_patient::found::EVERYBODY;
 use actors_runtime::found::{self, FoundRows, Place, Sought};
@@ -12,7 +14,7 @@ use super::library::Library;
 use super::lookup::{ANYWHERE, Lookup, all_times, lookups, periods, rank};
 use super::stream::{Candidate, Merged, Proof, Stream, list};
 use crate::error::ApiError;
-use crate::fhir::found::{CONTAINED, has_rows, main_date};
+use crate::fhir::found::{CONTAINED, main_date};
 use crate::http::limits::{CHAIN_MATCHES_MAX, CODES_TOGETHER_MAX};
 
 /// Everything of a type, the last stored first.
@@ -148,14 +150,16 @@ impl Library<'_> {
         Ok(found.map(|found| self.rows(resource_type, found, going)))
     }
 
-    /// The rows of lookups.
+    /// The rows of lookups, and the overflow rows of their parameters.
     pub(super) fn rows(
         &self,
         resource_type: &'static str,
-        lookups: Vec<Lookup>,
+        mut lookups: Vec<Lookup>,
         (direction, after): Going,
     ) -> Vec<Stream> {
         let tenant = &self.searcher.gateway.tenant;
+        let parameters: BTreeSet<u32> = lookups.iter().map(|lookup| lookup.by).collect();
+        lookups.extend(parameters.into_iter().map(Lookup::overflow));
         let stream = |lookup: Lookup| {
             let Lookup { by, sought, within, reaches } = lookup;
             let proof = match reaches {
@@ -223,6 +227,10 @@ impl Library<'_> {
         target: &Target,
         going: Going,
     ) -> Result<Option<Vec<Stream>>, ApiError> {
+        // The first entry of a document is not stored as a resource of its own.
+        if resource_type == "Bundle" {
+            return Ok(None);
+        }
         let mut values = Vec::new();
         for of in &target.types {
             let Some(found) = self.few(of, &target.condition).await? else { return Ok(None) };
@@ -241,10 +249,8 @@ impl Library<'_> {
                 None => return Ok(None),
             },
         };
-        if has_rows(resource_type, code) {
-            let contained = Lookup::whole(found_by(resource_type, code), CONTAINED.to_owned());
-            streams.extend(self.rows(resource_type, vec![contained], going));
-        }
+        let contained = Lookup::whole(found_by(resource_type, code), CONTAINED.to_owned());
+        streams.extend(self.rows(resource_type, vec![contained], going));
         Ok(Some(streams))
     }
 

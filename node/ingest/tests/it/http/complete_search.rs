@@ -1,0 +1,146 @@
+//! A search finds every match, whatever the index can serve (LOSS-1).
+
+use std::sync::Arc;
+
+use actors_runtime::RuntimeConfig;
+use actors_store::{CommitRequest, KeyRange, MemoryStore, Mutation, Store, keys};
+use node_env::fake::ManualClock;
+use node_ingest::gateway::Caller;
+use node_ingest::hl7;
+use node_ingest::limits::IngestLimits;
+use serde_json::{Value, json};
+
+use super::world::{NOW_MICROS, Node, patient, vital};
+
+async fn store(node: &Node, resource: &Value) {
+    let (of, id) = (resource["resourceType"].as_str().unwrap(), resource["id"].as_str().unwrap());
+    let answer = node.put(&format!("/fhir/{of}/{id}"), resource).await;
+    assert!(answer.status.is_success(), "{}", answer.text);
+}
+
+/// Each query returns this number of entries, matches and included resources together.
+async fn assert_entries(node: &Node, cases: &[(&str, usize)]) {
+    for (query, count) in cases {
+        // While the index is completed the response is "try again".
+        let found =
+            node.until(&format!("/fhir/{query}"), |answer| answer.status.is_success()).await;
+        assert_eq!(found.list("/entry").len(), *count, "{query}");
+    }
+}
+
+fn many(item: impl Fn(usize) -> Value) -> Vec<Value> {
+    (0..2_100).map(item).collect()
+}
+
+#[tokio::test]
+async fn large_resources_are_found_by_every_value_also_after_an_upgrade_loss_1() {
+    let clock = Arc::new(ManualClock::new(NOW_MICROS));
+    let memory = Arc::new(MemoryStore::new(clock.clone()));
+    let config = RuntimeConfig { shards: 4, ..RuntimeConfig::default() };
+    let node = Node::over(memory.clone(), clock, config, IngestLimits::default()).await;
+    let mut person = patient("p1");
+    person["name"] = Value::from(many(|n| json!({ "family": format!("name{n}x") })));
+    let resources = [
+        json!({ "resourceType": "CodeSystem", "id": "c", "url": "urn:test:c", "status": "active",
+            "content": "complete", "concept": many(|n| json!({ "code": format!("k{n}") })) }),
+        json!({ "resourceType": "RiskAssessment", "id": "r", "status": "final",
+            "subject": { "reference": "Patient/p1" },
+            "prediction": many(|n| json!({ "probabilityDecimal": n % 100 })) }),
+    ];
+    store(&node, &person).await;
+    for resource in &resources {
+        store(&node, resource).await;
+    }
+    let cases = [
+        ("CodeSystem?url=urn:test:c", 1),
+        ("CodeSystem?status=active", 1),
+        ("CodeSystem?code=k0,k2099", 1),
+        ("CodeSystem?code=other", 0),
+        ("Patient?family=name0x", 1),
+        ("Patient?name=name2099x", 1),
+        ("RiskAssessment?probability=gt98", 1),
+        ("RiskAssessment?probability=gt99", 0),
+    ];
+    assert_entries(&node, &cases).await;
+    // As the previous release left it: marked complete, with rows missing.
+    let range = KeyRange::prefix(&keys::index("found", "t1").finish());
+    let mark = Mutation::clear(keys::meta("resources-found-2"));
+    let mutations = vec![Mutation::ClearRange { range }, mark];
+    memory.commit(CommitRequest { mutations, ..CommitRequest::default() }).await.unwrap();
+    assert_entries(&node, &cases).await;
+}
+
+#[tokio::test]
+async fn no_parameter_needs_a_second_one_loss_1() {
+    let node = Node::new().await;
+    node.register("p1").await;
+    let subject = json!({ "reference": "Patient/p1" });
+    let observation = |id: &str, more: Value| {
+        let mut all = vital("p1", "8867-4", "70", "/min", "2026-11-22T08:00:00Z");
+        all["id"] = json!(id);
+        all.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        all
+    };
+    let resources = [
+        json!({ "resourceType": "Location", "id": "l",
+            "position": { "latitude": 50.1, "longitude": 7.2 } }),
+        json!({ "resourceType": "Device", "id": "d" }),
+        json!({ "resourceType": "DocumentReference", "id": "t", "status": "current",
+            "subject": subject,
+            "content": [{ "attachment": { "contentType": "text/xml; charset=utf-8" } }] }),
+        json!({ "resourceType": "Task", "id": "k", "status": "draft", "intent": "order",
+            "for": subject }),
+        observation(
+            "o1",
+            json!({ "device": { "reference": "Device/d" },
+            "encounter": { "reference": "Encounter/not-stored" } }),
+        ),
+        observation(
+            "o2",
+            json!({ "device": { "reference": "#m" },
+            "contained": [{ "resourceType": "Device", "id": "m", "manufacturer": "Acme" }] }),
+        ),
+    ];
+    for resource in &resources {
+        store(&node, resource).await;
+    }
+    let cases = [
+        ("Location?near=50.1|7.2|5|km", 1),
+        ("Location?near=10|7.2|5|km", 0),
+        ("DocumentReference?contenttype:below=text/xml", 1),
+        ("Task?subject=p1", 1),
+        ("Task?subject=Patient/p1,Group/g", 1),
+        ("Observation?encounter=Encounter/not-stored", 1),
+        ("Observation?device.manufacturer=acme", 1),
+        ("Device?_id=d&_revinclude=Observation:device", 2),
+    ];
+    assert_entries(&node, &cases).await;
+}
+
+#[tokio::test]
+async fn patients_are_found_by_former_names_and_by_what_hl7_says_loss_1() {
+    let node = Node::new().await;
+    let mut person = patient("p1");
+    let phone = |number: &str| json!({ "system": "phone", "value": number });
+    person["telecom"] = json!([phone("555 0101")]);
+    store(&node, &person).await;
+    person["name"] = json!([{ "family": "Wren" }, { "use": "maiden", "family": "Canary" }]);
+    person["telecom"] = json!([phone("555 0102"), phone("555 0101")]);
+    store(&node, &person).await;
+    let message = "MSH|^~\\&|APP|NORTH|MED|NORTH|20261122090000||ADT^A28|1|P|2.5.1\r\
+        PID|1||4711^^^NORTH^MR||Finch^Ann^^^Prof||1958|F|||Mill Lane 4^^Leeds\
+        ||||||||||||||||||20261101120000|Y\r";
+    let caller = Caller::unproven("mllp:test", "TREAT");
+    let received = hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+    assert_eq!(received.disposition, hl7::Disposition::Accepted);
+    let cases = [
+        ("Patient?family=canary", 1),
+        ("Patient?phone=5550101", 1),
+        ("Patient?phonetic=finch", 1),
+        ("Patient?name=prof", 1),
+        ("Patient?birthdate=1958", 1),
+        ("Patient?address=mill", 1),
+        ("Patient?death-date=2026-11", 1),
+    ];
+    assert_entries(&node, &cases).await;
+}
