@@ -50,7 +50,8 @@ impl CallLists {
     pub async fn read(snapshot: &dyn Snapshot, tenant: &TenantId) -> Result<Self, SubmitError> {
         let damaged = || SubmitError::Damaged { place: "call list".to_owned() };
         let prefix = keys::index("call-list", tenant.as_str()).finish();
-        let query = RangeQuery::forward(KeyRange::prefix(&prefix), CALL_LISTS_MAX);
+        // Earlier releases stored any number.
+        let query = RangeQuery::forward(KeyRange::prefix(&prefix), usize::MAX);
         let mut lists = BTreeMap::new();
         for (key, value) in query.read(snapshot).await? {
             let mut reader = TupleReader::new(&key[prefix.len()..]);

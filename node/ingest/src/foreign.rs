@@ -86,7 +86,7 @@ pub struct TakenResource {
     pub place: String,
     /// What happened to it.
     pub change: Change,
-    /// What it says, as it was drafted.
+    /// Its body as it was drafted; only in a dry run.
     pub body: Phi<Value>,
 }
 

@@ -22,14 +22,13 @@ pub const HTTP_IN_FLIGHT_MAX: usize = 4_096;
 pub const DEVICE_MESSAGES_PER_MINUTE_MAX: u32 = 6_000;
 /// Seconds without a byte after which an MLLP connection is closed.
 pub const MLLP_IDLE_SECONDS_MAX: u64 = 3_600;
-/// Bytes of a refused message that quarantine keeps: all that was received, or it could not be
-/// replayed.
+/// Bytes of the largest quarantined item with default limits. Quarantine itself cuts nothing.
 pub const QUARANTINE_BYTES_MAX: usize = BODY_BYTES_MAX;
 /// Items of one listing.
 pub const PAGE_ITEMS_MAX: usize = 1_000;
 /// Entries of one bundle.
 pub const BUNDLE_ENTRIES_MAX: usize = 20_000;
-/// Waiting messages that are read to find those about one patient.
+/// Quarantined items that one page reads to find those about one patient.
 pub const WAITING_LOOKED_AT_MAX: usize = 1_000;
 /// Patients of one blocking key that somebody is compared with.
 pub const ALIKE_CANDIDATES_MAX: usize = 200;

@@ -14,7 +14,7 @@ use schema_types::time::Timestamp;
 use schema_wire::journal::{QuarantineRecord, RawMessage, decode_quarantine, encode_quarantine};
 
 use crate::gateway::{Caller, Gateway, Origin};
-use crate::limits::{PAGE_ITEMS_MAX, QUARANTINE_BYTES_MAX};
+use crate::limits::PAGE_ITEMS_MAX;
 
 /// The newest id given out: ids are arrival times in microseconds, made unique.
 static LAST_ID: AtomicU64 = AtomicU64::new(0);
@@ -32,7 +32,7 @@ pub struct RefusedInput {
     pub reason: String,
     /// Segment, field or path; may be empty.
     pub location: String,
-    /// The bytes as received; cut at [`QUARANTINE_BYTES_MAX`].
+    /// The bytes as received; they are stored in full (LOSS-1).
     pub raw: Phi<Vec<u8>>,
     /// Media type.
     pub content_type: String,
@@ -50,6 +50,11 @@ fn repeat_key(gateway: &Gateway, digest: MessageDigest) -> bytes::Bytes {
     keys::index("quarantine-waiting", gateway.tenant.as_str()).bytes(&digest.0).finish()
 }
 
+/// The same for an item whose bytes are also waiting with another request.
+fn request_key(gateway: &Gateway, digest: MessageDigest, content_type: &str) -> bytes::Bytes {
+    repeat_key(gateway, MessageDigest::of(&[&digest.0[..], content_type.as_bytes()].concat()))
+}
+
 /// Keeps refused input and audits the refusal; gives the item's id. The same bytes that wait
 /// already are counted, not kept twice.
 ///
@@ -60,13 +65,19 @@ pub async fn keep(
     caller: &Caller,
     refused: RefusedInput,
 ) -> Result<u64, SubmitError> {
-    let mut raw = refused.raw.into_exposed();
-    raw.truncate(QUARANTINE_BYTES_MAX);
+    let raw = refused.raw.into_exposed();
     let digest = MessageDigest::of(&raw);
     let snapshot = gateway.runtime.snapshot().await?;
     let now = gateway.runtime.now();
     let mut rows = Vec::new();
-    let (id, record) = match waiting(&*snapshot, gateway, digest).await? {
+    // The same bytes for another patient or address are another input.
+    let mut key = repeat_key(gateway, digest);
+    let mut earlier = waiting(&*snapshot, &key).await?;
+    if earlier.as_ref().is_some_and(|(_, record)| record.content_type != refused.content_type) {
+        key = request_key(gateway, digest, &refused.content_type);
+        earlier = waiting(&*snapshot, &key).await?;
+    }
+    let (id, record) = match earlier {
         Some((id, mut record)) => {
             record.attempts = record.attempts.saturating_add(1);
             (id, record)
@@ -74,7 +85,7 @@ pub async fn keep(
         None => {
             gateway.runtime.archive(None, &raw).await?;
             let id = next_id(now);
-            rows.push(Mutation::set(repeat_key(gateway, digest), id.to_be_bytes().to_vec()));
+            rows.push(Mutation::set(key, id.to_be_bytes().to_vec()));
             let length = u64::try_from(raw.len()).unwrap_or(u64::MAX);
             let record = QuarantineRecord {
                 id: id.to_string(),
@@ -110,10 +121,9 @@ pub async fn keep(
 
 async fn waiting(
     snapshot: &dyn Snapshot,
-    gateway: &Gateway,
-    digest: MessageDigest,
+    key: &[u8],
 ) -> Result<Option<(u64, QuarantineRecord)>, SubmitError> {
-    let Some(value) = snapshot.get(&repeat_key(gateway, digest)).await? else { return Ok(None) };
+    let Some(value) = snapshot.get(key).await? else { return Ok(None) };
     let Ok(id) = <[u8; 8]>::try_from(&value[..]).map(u64::from_be_bytes) else { return Ok(None) };
     Ok(read(snapshot, id).await?.map(|record| (id, record)))
 }
@@ -222,7 +232,17 @@ async fn note_end(
             record.resolved_at = Some(gateway.runtime.now());
             record.resolution = resolution;
             if let RawMessage::Archived { digest, .. } = &record.raw {
-                rows.push(Mutation::clear(repeat_key(gateway, *digest)));
+                let snapshot = gateway.runtime.snapshot().await?;
+                let own = request_key(gateway, *digest, &record.content_type);
+                for key in [repeat_key(gateway, *digest), own] {
+                    if snapshot
+                        .get(&key)
+                        .await?
+                        .is_some_and(|value| value[..] == u64::to_be_bytes(id))
+                    {
+                        rows.push(Mutation::clear(key));
+                    }
+                }
             }
             AuditOutcome::Done
         }

@@ -3,6 +3,7 @@
 
 use quick_xml::events::{BytesRef, BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
+use schema_budget::Budget;
 use schema_drafts::Refusal;
 use schema_types::error_code::ErrorCode;
 
@@ -12,6 +13,13 @@ use crate::limits::{ATTRIBUTES_MAX, DEPTH_MAX, ELEMENTS_MAX};
 const VERSION: XmlVersion = XmlVersion::Implicit1_0;
 /// Elements that do not part words.
 const WITHIN_WORDS: [&str; 4] = ["content", "sub", "sup", "linkHtml"];
+
+/// Estimated bytes of an element of the narrative in the tree.
+const NARRATIVE_ELEMENT_BYTES: usize = 256;
+/// Estimated bytes of another element, in the tree and as part of a resource.
+const ELEMENT_BYTES: usize = 448;
+/// Estimated bytes of an attribute.
+const ATTRIBUTE_BYTES: usize = 48;
 
 /// An element. There is no `Debug`: it holds patient data.
 pub(crate) struct Element {
@@ -29,6 +37,14 @@ pub(crate) enum Node {
 }
 
 impl Element {
+    /// Most elements have one child, for which `Vec::push` would allocate four.
+    fn push(&mut self, node: Node) {
+        if self.content.len() == self.content.capacity() {
+            self.content.reserve_exact(self.content.len().div_ceil(2).max(1));
+        }
+        self.content.push(node);
+    }
+
     /// An attribute that says something.
     pub(crate) fn attribute(&self, name: &str) -> Option<&str> {
         let found = self.attributes.iter().find(|(known, _)| **known == *name)?;
@@ -103,7 +119,8 @@ impl Element {
 pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
-    let mut tree = Tree { open: Vec::new(), elements: 0, narratives: 0 };
+    let budget = Budget::for_input(text.len());
+    let mut tree = Tree { open: Vec::new(), elements: 0, narratives: 0, budget };
     loop {
         let event = reader.read_event().map_err(|error| tree.malformed(&error))?;
         match event {
@@ -167,6 +184,7 @@ struct Tree {
     elements: usize,
     /// Elements of the narrative that are open: there, spaces between elements count.
     narratives: usize,
+    budget: Budget,
 }
 
 impl Tree {
@@ -201,6 +219,8 @@ impl Tree {
         }
         let name: Box<str> = String::from_utf8_lossy(start.local_name().as_ref()).into();
         self.narratives += usize::from(self.narratives > 0 || *name == *"text");
+        let cost = if self.narratives > 0 { NARRATIVE_ELEMENT_BYTES } else { ELEMENT_BYTES };
+        self.budget.charge(cost + attributes.len() * ATTRIBUTE_BYTES)?;
         let serial = u32::try_from(self.elements).unwrap_or(u32::MAX);
         self.elements += 1;
         self.open.push(Element { name, serial, content: Vec::new(), attributes });
@@ -212,7 +232,7 @@ impl Tree {
         let element = self.open.pop()?;
         self.narratives = self.narratives.saturating_sub(1);
         match self.open.last_mut() {
-            Some(parent) => parent.content.push(Node::Element(element)),
+            Some(parent) => parent.push(Node::Element(element)),
             None => return Some(element),
         }
         None
@@ -228,8 +248,8 @@ impl Tree {
         match follows {
             Some(before) => before.push_str(&visible(text)),
             None if is_space && self.narratives == 0 => {}
-            None if is_space => element.content.push(Node::Text(" ".to_owned())),
-            None => element.content.push(Node::Text(visible(text))),
+            None if is_space => element.push(Node::Text(" ".to_owned())),
+            None => element.push(Node::Text(visible(text))),
         }
     }
 }
@@ -259,7 +279,9 @@ mod tests {
         let deep = "<a>".repeat(10_000);
         let bomb = "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>";
         let many = format!("<a {}/>", "b='' ".repeat(1_000));
+        let dense = format!("<a>{}</a>", "<b/>".repeat(50_000));
         let cases = [
+            (dense.as_str(), ErrorCode::FileTooLarge),
             (deep.as_str(), ErrorCode::FileTooLarge),
             (&many, ErrorCode::FileTooLarge),
             (bomb, ErrorCode::FileUnreadable),

@@ -1,5 +1,6 @@
 //! Resources on their way, and what could not be read.
 
+use schema_budget::OverBudget;
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -86,6 +87,12 @@ impl Refusal {
     #[must_use]
     pub fn new(code: ErrorCode, place: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { place: place.into(), code, reason: reason.into() }
+    }
+}
+
+impl From<OverBudget> for Refusal {
+    fn from(_: OverBudget) -> Self {
+        Self::new(ErrorCode::FileTooLarge, "", OverBudget::REASON)
     }
 }
 

@@ -6,8 +6,10 @@
 //! (PHI-1).
 
 mod build;
+pub mod delimited;
 mod draft;
 mod format;
+mod part_list;
 mod reading;
 mod systems;
 
@@ -16,6 +18,7 @@ pub use build::{
 };
 pub use draft::{Draft, DraftName, LeftOut, Part, Refusal, link, linked};
 pub use format::Format;
+pub use part_list::{PartList, Parts};
 pub use reading::{Moment, Reading};
 pub use systems::{oid_system, system_oid};
 

@@ -1,5 +1,5 @@
-//! Counts the entries of a Bundle in its bytes without parsing them, so that one over the limit is
-//! refused cheaply. Invalid JSON is left to the parser.
+//! Counts and locates the entries of a Bundle in its bytes without parsing them, so that one over
+//! the limit is rejected cheaply. Invalid JSON is left to the parser.
 
 use schema_types::error_code::ErrorCode;
 
@@ -51,6 +51,42 @@ pub fn check_entries(bytes: &[u8], limits: &FhirLimits) -> Result<(), FhirError>
     Ok(())
 }
 
+/// The text of each entry of a Bundle that is valid JSON.
+#[must_use]
+pub fn entry_texts(bytes: &[u8]) -> Vec<&[u8]> {
+    let (mut texts, mut depth, mut is_inside) = (Vec::new(), 0_usize, false);
+    let (mut at, mut start) = (0, 0);
+    while let Some(byte) = bytes.get(at) {
+        at += 1;
+        match byte {
+            b'"' => {
+                let end = string_end(bytes, at);
+                if depth == 1 && is_list(bytes, end + 1) {
+                    let literal = bytes.get(at - 1..=end).unwrap_or_default();
+                    let name = serde_json::from_slice::<String>(literal);
+                    is_inside = name.is_ok_and(|name| name == "entry");
+                }
+                at = end + 1;
+            }
+            b',' | b']' if is_inside && depth == 2 => {
+                texts.push(bytes[start..at - 1].trim_ascii());
+                start = at;
+                if *byte == b']' {
+                    break;
+                }
+            }
+            b'{' | b'[' => {
+                depth += 1;
+                start = if depth == 2 { at } else { start };
+            }
+            b'}' | b']' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    texts.retain(|text| !text.is_empty());
+    texts
+}
+
 /// The place of the quote that ends a string.
 fn string_end(bytes: &[u8], mut at: usize) -> usize {
     while let Some(byte) = bytes.get(at) {
@@ -73,6 +109,13 @@ fn is_list(bytes: &[u8], from: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn entries_are_located() {
+        let text = br#"{"link":[{},1],"\u0065ntry":[ {"a":["],"]} ,7,[2,3]],"b":[4]}"#;
+        assert_eq!(entry_texts(text), [&br#"{"a":["],"]}"#[..], b"7", b"[2,3]"]);
+        assert!(entry_texts(br#"{"entry":[ ]}"#).is_empty());
+    }
 
     #[test]
     fn only_the_entries_of_the_bundle_itself_count() {

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use schema_budget::OverBudget;
+use schema_budget::json::ParseError;
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
@@ -25,12 +27,21 @@ pub(crate) fn parse(bytes: &[u8], limits: &FhirLimits) -> Result<Value, FhirErro
     if shape.depth > limits.depth_max.min(JSON_DEPTH_MAX) {
         return Err(syntax("arrays and objects are nested too deeply".to_owned()));
     }
-    let value: Value = serde_json::from_str(text).map_err(|error| syntax(not_json(&error)))?;
+    let value = schema_budget::json::parse(bytes).map_err(|error| match error {
+        ParseError::OverBudget(over) => FhirError::from(over),
+        ParseError::Syntax(error) => syntax(not_json(&error)),
+    })?;
     // serde_json keeps the last of equal names; fewer members than name separators betrays that.
     if members(&value) != shape.names {
         return Err(repeated(text));
     }
     Ok(value)
+}
+
+impl From<OverBudget> for FhirError {
+    fn from(_: OverBudget) -> Self {
+        Self::new(ErrorCode::FhirTooLarge, "", OverBudget::REASON)
+    }
 }
 
 /// Place and cause, such as a trailing comma. What serde_json says of syntax quotes no input; of

@@ -31,7 +31,7 @@ mod validate;
 pub mod visit;
 
 pub use bundle::BundlePlan;
-pub use entries::check_entries;
+pub use entries::{check_entries, entry_texts};
 pub use error::FhirError;
 pub use extract::{ExtractContext, FhirFacts, extract};
 #[doc(hidden)]

@@ -10,6 +10,8 @@ pub const JSON_DEPTH_MAX: usize = 64;
 pub const BUNDLE_ENTRIES_MAX: usize = 20_000;
 /// Most problems reported for one resource.
 pub const ISSUES_MAX: usize = 20;
+/// Most issues listed in one OperationOutcome; a last issue gives the number of the others.
+pub const OUTCOME_ISSUES_MAX: usize = 1_000;
 /// Longest string value, in bytes (FHIR R4: 1 MB); `base64Binary` and narrative are excepted.
 pub const STRING_BYTES_MAX: usize = 1 << 20;
 /// Longest path shown in an error, in bytes.

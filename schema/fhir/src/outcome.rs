@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::error::FhirError;
+use crate::limits::OUTCOME_ISSUES_MAX;
 
 /// How bad an issue is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +31,16 @@ impl IssueSeverity {
 /// An OperationOutcome with one issue per problem; `diagnostics` begins with our code.
 #[must_use]
 pub fn refusal(problems: &[FhirError]) -> Value {
-    let issues: Vec<Value> = problems.iter().map(|p| issue(p, IssueSeverity::Error)).collect();
+    let listed = problems.iter().take(OUTCOME_ISSUES_MAX);
+    let mut issues: Vec<Value> = listed.map(|p| issue(p, IssueSeverity::Error)).collect();
+    if problems.len() > OUTCOME_ISSUES_MAX {
+        let text = format!("{} more issues are not listed", problems.len() - OUTCOME_ISSUES_MAX);
+        issues.push(json!({
+            "severity": IssueSeverity::Information.as_str(),
+            "code": "incomplete",
+            "details": { "text": text },
+        }));
+    }
     if issues.is_empty() {
         return message("refused", "processing", IssueSeverity::Error);
     }

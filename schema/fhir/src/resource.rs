@@ -125,6 +125,18 @@ impl Resource {
         });
     }
 
+    /// Removes `meta.versionId` and `meta.lastUpdated`, and `meta` if nothing else is in it.
+    pub fn remove_version(&mut self) {
+        self.change(|map| {
+            let Some(Value::Object(meta)) = map.get_mut("meta") else { return };
+            meta.shift_remove("versionId");
+            meta.shift_remove("lastUpdated");
+            if meta.is_empty() {
+                map.shift_remove("meta");
+            }
+        });
+    }
+
     /// Every structural problem, at most [`crate::limits::ISSUES_MAX`]; empty when it is sound.
     #[must_use]
     pub fn validate(&self) -> Vec<FhirError> {

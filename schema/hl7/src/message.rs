@@ -3,6 +3,7 @@
 //! The text is kept as sent; parts are split and unescaped when asked for. What the fields mean
 //! is the business of [`crate::typed`].
 
+mod budget;
 mod escape;
 mod lines;
 mod part;
@@ -112,6 +113,7 @@ impl Message {
             warnings: Vec::new(),
         };
         message.find_segments(begin)?;
+        budget::check(&message)?;
         Ok(message)
     }
 

@@ -15,7 +15,7 @@ pub const OPERATIONS_MAX: usize = 10_000;
 pub const EXPRESSIONS_MAX: usize = 1_000;
 /// Values within each other, as readers of JSON allow them.
 pub const DEPTH_MAX: usize = 127;
-/// Values that one patch may copy within a resource.
+/// Values that one patch may copy within a resource; a long text counts as several.
 pub const COPIES_MAX: usize = 250_000;
 
 /// Why a patch was not applied.

@@ -51,6 +51,9 @@ pub enum XmlFault {
     /// Too many elements within each other.
     #[error("too many elements within each other")]
     TooDeep,
+    /// The value would need more memory than the caller allows.
+    #[error("too many elements for the size of the document")]
+    TooLarge,
     /// A character that XML does not have.
     #[error("XML cannot hold one of the characters")]
     Character,
@@ -98,5 +101,13 @@ pub fn to_xml(resource: &Value, is_pretty: bool) -> Result<String, XmlError> {
 /// # Errors
 /// When it is not well-formed, or not built like a resource.
 pub fn from_xml(document: &[u8]) -> Result<Value, XmlError> {
-    read::document(document)
+    read::document(document, usize::MAX)
+}
+
+/// [`from_xml`] for untrusted input: the value may use about `memory_bytes_max`.
+///
+/// # Errors
+/// As [`from_xml`], and [`XmlFault::TooLarge`].
+pub fn from_xml_within(document: &[u8], memory_bytes_max: usize) -> Result<Value, XmlError> {
+    read::document(document, memory_bytes_max)
 }

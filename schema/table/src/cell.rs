@@ -29,7 +29,7 @@ pub(crate) struct CellError {
 pub(crate) struct Reader<'a> {
     /// Places by column, in lower case.
     pub(crate) columns: &'a BTreeMap<String, usize>,
-    pub(crate) row: &'a csv::StringRecord,
+    pub(crate) row: &'a [&'a str],
     pub(crate) order: DateOrder,
     pub(crate) reading: &'a Reading<'a>,
 }
@@ -58,7 +58,7 @@ impl Reader<'_> {
     pub(crate) fn cell(&self, columns: &[String], filter: &Filter) -> Result<Value, CellError> {
         let cells = columns.iter().map(|column| {
             let place = self.columns.get(column).copied();
-            place.and_then(|place| self.row.get(place)).unwrap_or_default().trim()
+            place.and_then(|place| self.row.get(place).copied()).unwrap_or_default().trim()
         });
         let text = cells.filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
         if text.is_empty() {

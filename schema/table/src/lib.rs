@@ -38,7 +38,7 @@ mod rows;
 mod template;
 
 pub use mapping::{Mapping, MappingError};
-pub use read::read;
+pub use read::{read, read_parts};
 
 /// Columns of a table (LIM-1).
 pub const COLUMNS_MAX: usize = 2_000;

@@ -2,57 +2,69 @@
 
 use std::collections::BTreeMap;
 
-use schema_drafts::{Draft, DraftName, LeftOut, Part, Reading, Refusal, link};
+use schema_drafts::delimited::{self, Row};
+use schema_drafts::{Draft, DraftName, LeftOut, Part, PartList, Parts, Reading, Refusal, link};
 use schema_types::error_code::ErrorCode;
+use schema_types::ids::MessageDigest;
 use schema_types::phi::Phi;
 
 use crate::cell::{CellError, Reader};
 use crate::mapping::Mapping;
-use crate::rows::{Table, records};
+use crate::rows::Table;
 
 /// Rows that are stored together.
 const PART_ROWS_MAX: usize = 200;
+/// Columns from which a line with exactly that many cells is a row, even with unreadable values.
+const DISTINCTIVE_WIDTH: usize = 5;
 
-/// The parts of a table.
+/// The parts of a table, all in memory at once.
 ///
 /// # Errors
-/// When it has no rows, or not the columns that the mapping names.
+/// As [`read_parts`].
 pub fn read(bytes: &[u8], mapping: &Mapping, reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
-    let table = Table::open(bytes, mapping)?;
-    let body = table.body();
-    let mut parts = Parts { head: table.head(), all: Vec::new(), whose: None, rows: 0 };
-    let mut row_number = table.lines_above;
-    for record in records(body, table.separator) {
-        let Ok(row) = record else { break };
-        row_number += 1;
-        let begin = row.position().and_then(|position| usize::try_from(position.byte()).ok());
-        if row.iter().all(|cell| cell.trim().is_empty()) {
-            continue;
-        }
-        let reader = Reader { columns: &table.columns, row: &row, order: mapping.order, reading };
-        let raw = line_at(body, begin.unwrap_or(body.len()), &row);
-        let place = format!("row {row_number}");
-        match drafts(mapping, &reader, &place) {
-            Ok(drafts) => parts.add(drafts, (&place, raw)),
-            Err(CellError { column, reason }) => {
-                let reason = format!("{reason} in column {column}");
-                parts.leave(LeftOut::new(ErrorCode::FileValue, &place, reason), raw);
-            }
-        }
-    }
-    if parts.all.is_empty() {
-        return Err(Refusal::new(ErrorCode::FileMissing, "", "the table has no rows"));
-    }
-    Ok(parts.all)
+    read_parts(bytes, mapping, reading)?.collect()
 }
 
-/// The text of a row, with its end.
-fn line_at<'a>(body: &'a str, begin: usize, row: &csv::StringRecord) -> &'a str {
-    let rest = body.get(begin..).unwrap_or_default();
-    // Cells may hold line ends: as many as the row has belong to it.
-    let inner = row.iter().map(|cell| cell.matches('\n').count()).sum::<usize>();
-    let ends = rest.match_indices('\n').nth(inner);
-    ends.map_or(rest, |(at, _)| rest.get(..=at).unwrap_or(rest))
+/// The parts of a table. Every row is in one of them, as drafts or as a skipped item (LOSS-1).
+///
+/// # Errors
+/// When it has no rows, not the columns that the mapping names, or too many values for its size.
+pub fn read_parts(
+    bytes: &[u8],
+    mapping: &Mapping,
+    reading: &Reading<'_>,
+) -> Result<Parts, Refusal> {
+    let table = Table::open(bytes, mapping)?;
+    let convert = |row: &[&str], place: &str| {
+        let reader = Reader { columns: &table.columns, row, order: mapping.order, reading };
+        drafts(mapping, &reader, place)
+    };
+    let is_row = |cells: &[&str]| {
+        let is_complete = cells.len() == table.width && table.width >= DISTINCTIVE_WIDTH;
+        is_complete || cells.len() * 2 > table.width && convert(cells, "").is_ok()
+    };
+    let mut builder = PartBuilder::new(table.head(), bytes.len());
+    for Row { line, text, cells } in
+        delimited::rows(table.body(), (table.separator, table.width), is_row)
+    {
+        let number = table.lines_above + line;
+        let place = format!("row {number}");
+        let converted = cells.map_err(|fault| fault.to_string()).and_then(|cells| {
+            let cells: Vec<&str> = cells.iter().map(AsRef::as_ref).collect();
+            let drafts = convert(&cells, &place);
+            drafts.map_err(|CellError { column, reason }| format!("{reason} in column {column}"))
+        });
+        match converted.and_then(|drafts| builder.check_repeats(drafts, number)) {
+            Ok(drafts) => builder.add(drafts, (&place, text)),
+            Err(reason) => builder.skip(LeftOut::new(ErrorCode::FileValue, place, reason), text),
+        }
+        builder.finished.check()?;
+    }
+    builder.close();
+    if builder.finished.is_empty() {
+        return Err(Refusal::new(ErrorCode::FileMissing, "", "the table has no rows"));
+    }
+    builder.finished.finish()
 }
 
 fn drafts(mapping: &Mapping, row: &Reader<'_>, place: &str) -> Result<Vec<Draft>, CellError> {
@@ -69,50 +81,100 @@ fn drafts(mapping: &Mapping, row: &Reader<'_>, place: &str) -> Result<Vec<Draft>
     Ok(drafts)
 }
 
-/// Parts on their way.
-struct Parts<'a> {
+/// Collects rows into parts.
+struct PartBuilder<'a> {
     head: &'a str,
-    all: Vec<Part>,
-    /// The person of the last part, and its rows.
-    whose: Option<DraftName>,
+    finished: PartList,
+    open: Option<Part>,
+    /// The person of the open part, and its rows.
+    person: Option<DraftName>,
     rows: usize,
+    /// By name and status of each Observation so far: its content and its row.
+    observations: BTreeMap<Fingerprint, (Fingerprint, usize)>,
 }
 
-impl Parts<'_> {
-    /// The part of a row: the last one if it is of the same person.
-    fn part(&mut self, whose: Option<DraftName>, (place, raw): (&str, &str)) -> Option<&mut Part> {
-        let is_same = whose.is_some() && whose == self.whose && self.rows < PART_ROWS_MAX;
-        if !is_same {
-            let bytes = Phi::new(self.head.as_bytes().to_vec());
-            self.all.push(Part { place: place.to_owned(), bytes, ..Part::default() });
-            (self.whose, self.rows) = (whose, 0);
-        }
-        self.rows += 1;
-        let part = self.all.last_mut()?;
-        let mut bytes = std::mem::take(&mut part.bytes).into_exposed();
-        bytes.extend_from_slice(raw.as_bytes());
-        part.bytes = Phi::new(bytes);
-        Some(part)
+type Fingerprint = [u8; 16];
+
+fn fingerprint(text: &str) -> Fingerprint {
+    MessageDigest::of(text.as_bytes()).0.first_chunk().copied().unwrap_or_default()
+}
+
+fn is_same_resource(one: &Draft, other: &Draft) -> bool {
+    one.name == other.name && one.resource_type() == other.resource_type()
+}
+
+impl<'a> PartBuilder<'a> {
+    fn new(head: &'a str, length: usize) -> Self {
+        let (finished, observations) = (PartList::for_input(length), BTreeMap::new());
+        Self { head, finished, open: None, person: None, rows: 0, observations }
     }
 
+    /// Rejects a row whose measurement would replace another one of the same file: it may be a
+    /// second measurement as well as a correction. With another status it is a new version.
+    fn check_repeats(&mut self, drafts: Vec<Draft>, row: usize) -> Result<Vec<Draft>, String> {
+        let mut added = BTreeMap::new();
+        for draft in drafts.iter().filter(|draft| draft.resource_type() == "Observation") {
+            let resource = draft.resource.expose();
+            let name = fingerprint(&format!("{}{}", resource["status"], draft.name.as_text()));
+            let content = fingerprint(&resource.to_string());
+            match self.observations.get(&name).or_else(|| added.get(&name)) {
+                Some((earlier, first)) if *earlier != content => {
+                    return Err(format!(
+                        "row {first} has another value for the same patient, code and time; give \
+                         the rows different times, or tell them apart with name_by in the mapping"
+                    ));
+                }
+                Some(_) => {}
+                None => drop(added.insert(name, (content, row))),
+            }
+        }
+        self.observations.extend(added);
+        Ok(drafts)
+    }
+
+    fn close(&mut self) {
+        self.finished.extend(self.open.take());
+        (self.person, self.rows) = (None, 0);
+    }
+
+    /// Appends the text of a row to the open part, which starts here if there is none.
+    fn append(&mut self, (place, text): (&str, &str)) -> &mut Part {
+        self.rows += 1;
+        let part = self.open.get_or_insert_with(|| {
+            let bytes = Phi::new(self.head.as_bytes().to_vec());
+            Part { place: place.to_owned(), bytes, ..Part::default() }
+        });
+        let mut bytes = std::mem::take(&mut part.bytes).into_exposed();
+        bytes.extend_from_slice(text.as_bytes());
+        part.bytes = Phi::new(bytes);
+        part
+    }
+
+    /// A row joins the open part if it is about the same person and changes none of its resources.
     fn add(&mut self, drafts: Vec<Draft>, row: (&str, &str)) {
         let person = drafts.iter().find(|draft| draft.resource_type() == "Patient");
-        let whose = person.map(|draft| draft.name.clone());
-        let Some(part) = self.part(whose, row) else { return };
+        let person = person.map(|draft| draft.name.clone());
+        let mut earlier = self.open.iter().flat_map(|part| &part.drafts);
+        let is_changed = earlier.any(|old| {
+            let differs = |new: &Draft| new.resource.expose() != old.resource.expose();
+            drafts.iter().any(|new| is_same_resource(old, new) && differs(new))
+        });
+        if person.is_none() || person != self.person || self.rows >= PART_ROWS_MAX || is_changed {
+            self.close();
+        }
+        self.person = person;
+        let part = self.append(row);
         for draft in drafts {
-            let is_there = part.drafts.iter().any(|other| {
-                other.name == draft.name && other.resource_type() == draft.resource_type()
-            });
-            if !is_there {
+            if !part.drafts.iter().any(|other| is_same_resource(other, &draft)) {
                 part.drafts.push(draft);
             }
         }
     }
 
-    fn leave(&mut self, left: LeftOut, raw: &str) {
-        let place = left.place.clone();
-        if let Some(part) = self.part(None, (&place, raw)) {
-            part.left.push(left);
-        }
+    fn skip(&mut self, left: LeftOut, text: &str) {
+        self.close();
+        let part = self.append((&left.place, text));
+        part.left.push(left);
+        self.close();
     }
 }

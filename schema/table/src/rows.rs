@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 use schema_drafts::Refusal;
+use schema_drafts::delimited::{self, RowFault, split_line};
 use schema_types::error_code::ErrorCode;
 
 use crate::COLUMNS_MAX;
@@ -21,6 +22,10 @@ pub(crate) struct Table {
     pub(crate) separator: u8,
     /// Lines above the first row, the names of the columns among them.
     pub(crate) lines_above: usize,
+    /// Where the first row starts in the text.
+    body_start: usize,
+    /// The number of cells in the header.
+    pub(crate) width: usize,
     /// Places by column, in lower case.
     pub(crate) columns: BTreeMap<String, usize>,
 }
@@ -31,60 +36,62 @@ impl Table {
     pub(crate) fn open(bytes: &[u8], mapping: &Mapping) -> Result<Self, Refusal> {
         let text = text(bytes);
         let mut lines_above = mapping.lines_above;
-        let mut lines = text.lines().skip(lines_above);
-        let mut first = lines.next().unwrap_or_default();
+        let mut rest = text.as_str();
+        for _ in 0..lines_above.min(text.len()) {
+            rest = split_line(rest).1;
+        }
+        let (mut first, mut rest) = split_line(rest);
         let mut separator = mapping.separator;
         // Spreadsheets say so in a line of its own.
         if let Some(stated) = first.strip_prefix("sep=") {
             separator = separator.or(stated.bytes().next());
-            first = lines.next().unwrap_or_default();
+            (first, rest) = split_line(rest);
             lines_above += 1;
         }
         let count = |byte: &u8| first.bytes().filter(|one| one == byte).count();
         let most = SEPARATORS.into_iter().rev().max_by_key(count).unwrap_or(b',');
         let separator = separator.unwrap_or(most);
-        let names = records(first, separator).next().and_then(Result::ok).unwrap_or_default();
-        if names.len() > COLUMNS_MAX {
-            let reason = format!("a table has at most {COLUMNS_MAX} columns");
-            return Err(Refusal::new(ErrorCode::FileTooLarge, "row 1", reason));
+        lines_above += 1;
+        let refuse =
+            |code, reason: String| Refusal::new(code, format!("row {lines_above}"), reason);
+        let header = delimited::rows(first, (separator, COLUMNS_MAX), |_| false).next();
+        let names =
+            header.map_or(Ok(Vec::new()), |row| row.cells).map_err(|fault| match fault {
+                RowFault::UnclosedQuote => refuse(ErrorCode::FileUnreadable, fault.to_string()),
+                RowFault::TooManyCells => refuse(
+                    ErrorCode::FileTooLarge,
+                    format!("a table has at most {COLUMNS_MAX} columns"),
+                ),
+            })?;
+        let mut columns = BTreeMap::new();
+        for (at, name) in names.iter().enumerate() {
+            let name = name.trim().to_lowercase();
+            if columns.contains_key(&name) && mapping.columns().any(|used| used == name) {
+                let reason = format!("the header has more than one column \"{name}\"; rename one");
+                return Err(refuse(ErrorCode::FileUnreadable, reason));
+            }
+            columns.insert(name, at);
         }
-        let names = names.iter().enumerate().map(|(at, name)| (name.trim().to_lowercase(), at));
-        let columns: BTreeMap<String, usize> = names.collect();
         let missing: BTreeSet<&str> =
             mapping.columns().filter(|name| !columns.contains_key(*name)).collect();
         if !missing.is_empty() {
             let names = missing.into_iter().take(NAMED_MAX).collect::<Vec<_>>().join("\", \"");
             let reason = format!("the mapping names columns that are not there: \"{names}\"");
-            return Err(Refusal::new(ErrorCode::FileMissing, "row 1", reason));
+            return Err(refuse(ErrorCode::FileMissing, reason));
         }
-        lines_above += 1;
-        Ok(Self { text, separator, lines_above, columns })
+        let (body_start, width) = (text.len() - rest.len(), names.len());
+        Ok(Self { text, separator, lines_above, body_start, width, columns })
     }
 
     /// The text from the first row on.
     pub(crate) fn body(&self) -> &str {
-        let mut rest = self.text.as_str();
-        for _ in 0..self.lines_above {
-            rest = rest.split_once('\n').map_or("", |(_, rest)| rest);
-        }
-        rest
+        &self.text[self.body_start..]
     }
 
     /// The text above the first row.
     pub(crate) fn head(&self) -> &str {
-        let body = self.body().len();
-        self.text.get(..self.text.len() - body).unwrap_or_default()
+        &self.text[..self.body_start]
     }
-}
-
-/// The rows of a text without names of columns.
-pub(crate) fn records(
-    text: &str,
-    separator: u8,
-) -> impl Iterator<Item = Result<csv::StringRecord, csv::Error>> {
-    let mut builder = csv::ReaderBuilder::new();
-    builder.has_headers(false).flexible(true).delimiter(separator);
-    builder.from_reader(text.as_bytes()).into_records()
 }
 
 /// What is no UTF-8 and has no mark is from an older Windows.

@@ -139,6 +139,48 @@ fn a_row_that_cannot_be_read_leaves_the_others() {
     assert_eq!(left[0].reason, "no number in column pulse");
 }
 
+/// Place and quarantined text of each skipped row.
+fn skipped(parts: &[Part]) -> Vec<(&str, String)> {
+    let text = |part: &Part| String::from_utf8_lossy(part.bytes.expose()).into_owned();
+    let parts = parts.iter().filter(|part| !part.left.is_empty());
+    parts.map(|part| (part.left[0].place.as_str(), text(part))).collect()
+}
+
+#[test]
+fn every_row_is_stored_or_skipped_with_its_text_loss_1() {
+    let faults = [
+        "7;\"Brook;Ada;w;03/02/1980;20/11/2026;09:00;75",
+        "7;Brook;Ada;w;03/02/1980;20/11/2026;09:00;\"75",
+        "7;Brook;Ada;w;03/02/1980;20/11/2026;09:00;75;5",
+        "7;Brook;Ada;w;03/02/1980;20/11/2026;08:00;99",
+    ];
+    let lines: Vec<&str> = TABLE.lines().collect();
+    for (fault, end) in
+        faults.into_iter().flat_map(|one| ["\n", "\r\n", "\r"].map(|end| (one, end)))
+    {
+        let parts = take([lines[0], lines[1], fault, lines[3], ""].join(end).as_bytes()).unwrap();
+        let kept = [lines[0], fault, ""].join(end);
+        assert_eq!(skipped(&parts), [("row 3", kept)], "{fault:?} {end:?}");
+        let found = resources(&parts);
+        assert_eq!(found.len(), 3, "{fault}");
+        assert_eq!(found[2]["name"], json!([{ "family": "Hill; Jr" }]));
+    }
+}
+
+#[test]
+fn a_quoted_cell_may_have_several_lines() {
+    let parts = take(TABLE.replace("Hill; Jr", "Hill;\nJr").as_bytes()).unwrap();
+    assert_eq!(skipped(&parts), []);
+    assert_eq!(resources(&parts)[3]["name"], json!([{ "family": "Hill;\nJr" }]));
+}
+
+#[test]
+fn a_row_that_describes_its_patient_differently_is_not_dropped() {
+    let parts = take(TABLE.replacen("Brook;Ada", "Marsh;Eve", 1).as_bytes()).unwrap();
+    let names = parts.iter().map(|part| &part.drafts[0].resource.expose()["name"][0]["family"]);
+    assert_eq!(names.collect::<Vec<_>>(), ["Marsh", "Brook", "Hill; Jr"]);
+}
+
 #[test]
 fn a_corrected_value_is_the_same_resource() {
     let names = |parts: Vec<Part>| {
@@ -166,5 +208,7 @@ fn wrong_mappings_and_tables_are_refused_by_name() {
     }
     let refused = take(b"Number;Name\n1;x\n").unwrap_err();
     assert!(refused.reason.contains("\"first name\""), "{refused}");
+    let twice = take(TABLE.replace("Pulse", "Pulse;pulse").as_bytes()).unwrap_err();
+    assert!(twice.reason.contains("more than one column \"pulse\""), "{twice}");
     assert!(take(TABLE.lines().next().unwrap().as_bytes()).is_err(), "no rows");
 }

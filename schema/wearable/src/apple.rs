@@ -15,12 +15,14 @@ mod workout;
 use std::collections::BTreeMap;
 
 use element::Element;
+use schema_budget::Budget;
 use schema_drafts::{Part, Reading, Refusal};
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
 use crate::left::Problem;
+use crate::limits::POINT_MEMORY_BYTES;
 use crate::parts::PartsOf;
 use crate::person::{Owner, Person};
 use crate::text::decoded;
@@ -43,7 +45,7 @@ pub(crate) fn read(
     let mut exported_at = None;
     let mut records = record::Records::default();
     let (mut others, mut counts) = (Vec::new(), BTreeMap::<String, usize>::new());
-    let mut cut = None;
+    let (mut cut, mut budget) = (None, Budget::for_input(bytes.len()));
     loop {
         let element = match elements.next_element() {
             Ok(Some(element)) => element,
@@ -53,6 +55,7 @@ pub(crate) fn read(
                 break;
             }
         };
+        budget.charge(POINT_MEMORY_BYTES)?;
         let number = counts.entry(element.name.clone()).or_default();
         *number += 1;
         let place = format!("HealthData.{}[{number}]", element.name);

@@ -10,111 +10,148 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime, TimeDelta};
 use clock::Clock;
 use columns::{Columns, Kind, Span};
-use schema_drafts::{Moment, Part, Reading, Refusal};
+use schema_budget::Budget;
+use schema_drafts::delimited::{self, RowFault, split_line};
+use schema_drafts::{Moment, PartList, Parts, Reading, Refusal};
 use schema_types::Decimal;
 use schema_types::error_code::ErrorCode;
 
 use crate::day::{Amount, Day, Sample};
-use crate::left::Problem;
-use crate::limits::{COLUMNS_MAX, USERS_MAX};
+use crate::left::{Left, Problem};
+use crate::limits::{COLUMNS_MAX, DAY_ROWS_MAX, ROW_MEMORY_BYTES, SAMPLE_MEMORY_BYTES, USERS_MAX};
 use crate::observation::About;
 use crate::parts::{Maker, PartsOf};
 use crate::person::{Owner, Person};
 use crate::text::decoded;
 
-/// A row of a table, its number first.
-type Row = (usize, csv::StringRecord);
+/// A row of a table.
+struct Row<'a> {
+    number: usize,
+    text: &'a str,
+    cells: csv::StringRecord,
+}
 
-/// The parts of a table, one for each user.
+/// The rows of a table by user, and those that belong to none.
+#[derive(Default)]
+struct Table<'a> {
+    users: BTreeMap<String, Vec<Row<'a>>>,
+    left: Left,
+    skipped: String,
+}
+
+fn refuse(code: ErrorCode, reason: &str) -> Refusal {
+    Refusal::new(code, "row 1", reason)
+}
+
+/// The parts of a table. Every row is in the bytes of one of them (LOSS-1).
 pub(crate) fn read(
     bytes: &[u8],
     reading: &Reading<'_>,
     person: Option<&Person>,
-) -> Result<Vec<Part>, Refusal> {
+) -> Result<Parts, Refusal> {
     let text = decoded(bytes);
-    let head = text.lines().next().unwrap_or_default();
-    let separator = [b',', b';', b'\t']
-        .into_iter()
-        .max_by_key(|separator| head.bytes().filter(|byte| byte == separator).count());
-    let mut table = csv::ReaderBuilder::new()
-        .delimiter(separator.unwrap_or(b','))
-        .flexible(true)
-        .trim(csv::Trim::All)
-        .from_reader(text.as_bytes());
-    let refuse = |code, reason: &str| Refusal::new(code, "row 1", reason);
-    let names = table.headers().map_err(|_| refuse(ErrorCode::FileUnreadable, "is no table"))?;
-    if names.len() > COLUMNS_MAX {
-        return Err(refuse(ErrorCode::FileTooLarge, "has too many columns"));
-    }
-    let names = names.clone();
-    let columns = Columns::of(&names)
-        .ok_or_else(|| refuse(ErrorCode::FileKind, "has no columns of a table of Fitbit"))?;
-    let (mut users, mut unreadable) = (BTreeMap::<String, Vec<Row>>::new(), Vec::new());
-    for record in table.records() {
-        let Ok(record) = record else { continue };
-        let row =
-            record.position().map_or(0, |position| usize::try_from(position.line()).unwrap_or(0));
-        if record.iter().all(str::is_empty) {
-            continue;
-        }
-        match record.get(columns.user).filter(|user| !user.is_empty()) {
-            Some(user) => users.entry(user.to_owned()).or_default().push((row, record)),
-            None => unreadable.push(Problem::person("Id", "no user").within(&format!("row {row}"))),
-        }
-        if users.len() > USERS_MAX {
-            return Err(refuse(ErrorCode::FileTooLarge, "has too many users"));
-        }
+    let (head, body) = split_line(text.trim_start_matches(['\r', '\n']));
+    let (columns, layout) = header(head)?;
+    let Table { users, mut left, skipped } = rows(body, &columns, layout, bytes.len())?;
+    if users.is_empty() {
+        return Err(refuse(ErrorCode::FileMissing, "the table has no rows that can be read"));
     }
     if person.is_some() && users.len() > 1 {
         let reason = "the table is about several users, and one patient was named";
         return Err(refuse(ErrorCode::FilePerson, reason));
     }
-    let times = users
-        .values()
-        .enumerate()
-        .flat_map(|(user, rows)| rows.iter().map(move |(_, row)| (user, row)));
-    let clock = Clock::of(times.map(|(user, row)| (user, columns.time(row))));
-    if clock.has_lost_halves {
-        let reason = "hours come twice a day without AM and PM: the second time is the afternoon";
-        unreadable.push(Problem::value(columns.time_name(), reason).within("row 2"));
-    }
-    let is_shared = users.len() > 1;
-    let mut parts = Vec::new();
+    let times = users.values().enumerate().flat_map(|(user, rows)| {
+        let columns = &columns;
+        rows.iter().map(move |row| (user, columns.time(&row.cells)))
+    });
+    let clock = Clock::of(times);
+    let reason = "hours come twice a day without AM and PM: the second time is the afternoon";
+    let mut doubt = clock.has_lost_halves.then(|| Problem::value(columns.time_name(), reason));
+    let mut parts = PartList::for_input(bytes.len());
     for (number, (user, rows)) in users.iter().enumerate() {
-        let owner = Owner::new(person, user, reading);
-        let mut of_user = PartsOf::new(owner, &format!("user {}", number + 1), None);
-        if is_shared {
-            of_user.bytes = table_of(&names, rows);
+        // Days do not depend on each other; the values of a curve do.
+        let at_once = if columns.span == Span::Day { DAY_ROWS_MAX } else { rows.len() };
+        let samples = at_once * columns.values.len();
+        Budget::for_input(bytes.len()).charge(samples * SAMPLE_MEMORY_BYTES)?;
+        for some in rows.chunks(at_once) {
+            let owner = Owner::new(person, user, reading);
+            let mut of_user = PartsOf::new(owner, &format!("user {}", number + 1), None);
+            if users.len() > 1 || some.len() < rows.len() {
+                let texts = [head].into_iter().chain(some.iter().map(|row| row.text));
+                of_user.bytes = texts.flat_map(str::bytes).collect();
+            } else {
+                of_user.left = std::mem::take(&mut left);
+            }
+            doubt.take().into_iter().for_each(|doubt| of_user.leave(doubt.within("row 2")));
+            add_rows(some, (&columns, &clock, reading), &mut of_user);
+            parts.extend(of_user.finish());
+            parts.check()?;
         }
-        unreadable.drain(..).for_each(|left| of_user.leave(left));
-        add_rows(rows, (&columns, &clock, reading), &mut of_user);
-        parts.extend(of_user.finish());
     }
+    parts.extend(left.into_part([head, &skipped].concat().into_bytes()));
     if parts.is_empty() {
         return Err(refuse(ErrorCode::FileMissing, "the table has no rows that can be read"));
     }
-    Ok(parts)
+    parts.finish()
 }
 
-/// The rows of one user as a table of their own.
-fn table_of(names: &csv::StringRecord, rows: &[Row]) -> Vec<u8> {
-    let mut table = csv::Writer::from_writer(Vec::new());
-    for row in [names].into_iter().chain(rows.iter().map(|(_, row)| row)) {
-        // Writing into memory does not fail; a row of another length is the sender's.
-        let _ = table.write_byte_record(row.as_byte_record());
+/// The meaning of the columns, with their separator and number.
+fn header(head: &str) -> Result<(Columns, (u8, usize)), Refusal> {
+    let count = |separator: &u8| head.bytes().filter(|byte| byte == separator).count();
+    let separator = [b',', b';', b'\t'].into_iter().max_by_key(count).unwrap_or(b',');
+    let row = delimited::rows(head, (separator, COLUMNS_MAX), |_| false).next();
+    let names = row.map_or(Ok(Vec::new()), |row| row.cells).map_err(|fault| match fault {
+        RowFault::UnclosedQuote => refuse(ErrorCode::FileUnreadable, &fault.to_string()),
+        RowFault::TooManyCells => refuse(ErrorCode::FileTooLarge, "has too many columns"),
+    })?;
+    let columns = Columns::of(&names.iter().map(|name| name.trim()).collect());
+    let unknown = || refuse(ErrorCode::FileKind, "has no columns of a table of Fitbit");
+    Ok((columns.ok_or_else(unknown)?, (separator, names.len())))
+}
+
+fn rows<'a>(
+    body: &'a str,
+    columns: &Columns,
+    layout: (u8, usize),
+    length: usize,
+) -> Result<Table<'a>, Refusal> {
+    let (mut table, mut budget) = (Table::default(), Budget::for_input(length));
+    // No cell of these tables has a line break: every line is a row.
+    for delimited::Row { line, text, cells } in delimited::rows(body, layout, |_| true) {
+        let number = line + 1;
+        let cells =
+            cells.map_err(|fault| Problem::value("", fault.to_string())).and_then(|cells| {
+                let cells: csv::StringRecord = cells.iter().map(|cell| cell.trim()).collect();
+                let user = cells.get(columns.user).filter(|user| !user.is_empty());
+                let user = user.ok_or_else(|| Problem::person("Id", "no user"))?.to_owned();
+                Ok((user, cells))
+            });
+        match cells {
+            Ok((user, cells)) => {
+                budget.charge(ROW_MEMORY_BYTES + cells.len() * size_of::<usize>())?;
+                table.users.entry(user).or_default().push(Row { number, text, cells });
+            }
+            Err(problem) => {
+                table.left.push(problem.within(&format!("row {number}")));
+                table.skipped.push_str(text);
+            }
+        }
+        if table.users.len() > USERS_MAX {
+            return Err(refuse(ErrorCode::FileTooLarge, "has too many users"));
+        }
     }
-    table.into_inner().unwrap_or_default()
+    Ok(table)
 }
 
 type Known<'a> = (&'a Columns, &'a Clock, &'a Reading<'a>);
 
-fn add_rows(rows: &[Row], (columns, clock, reading): Known<'_>, parts: &mut PartsOf) {
+fn add_rows(rows: &[Row<'_>], (columns, clock, reading): Known<'_>, parts: &mut PartsOf) {
     let maker = Maker { manufacturer: "Fitbit".to_owned(), ..Maker::default() };
     let about =
         About { subject: parts.owner.link.clone(), device: parts.device(&maker), method: "" };
     let mut days = BTreeMap::<(Kind, NaiveDate), Vec<Sample>>::new();
     let mut halves = clock::Halves::default();
-    for (number, row) in rows {
+    for Row { number, cells: row, .. } in rows {
         let place = format!("row {number}");
         let Some(at) = clock.read(columns.time(row)) else {
             parts.leave(Problem::value(columns.time_name(), "is no time").within(&place));

@@ -1,9 +1,11 @@
 //! The JSON values of a text: one, a list, one a line, or several after each other. Where one is
 //! broken, reading goes on at the next line.
 
+use schema_budget::OverBudget;
+use schema_budget::json::{self, ParseError};
 use schema_types::error_code::ErrorCode;
-use serde_json::Value;
-use serde_json::error::Category;
+use serde::de::IgnoredAny;
+use serde_json::{Deserializer, Value};
 
 use crate::left::Problem;
 
@@ -34,27 +36,45 @@ impl<'a> Iterator for Values<'a> {
         let rest = self.text.get(begin..).filter(|rest| !rest.is_empty())?;
         self.number += 1;
         let place = format!("item {}", self.number);
-        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
-        match values.next()? {
-            Ok(value) => {
-                let length = values.byte_offset();
-                self.at = begin + length;
-                Some((place, Ok(value), rest.get(..length).unwrap_or_default()))
-            }
-            Err(error) => {
-                let length = rest.find('\n').map_or(rest.len(), |line| line + 1);
-                self.at = begin + length;
-                let is_cut = error.classify() == Category::Eof;
-                let (code, reason) = if is_cut {
-                    (ErrorCode::FileCut, "ends in the middle")
-                } else {
-                    (ErrorCode::FileUnreadable, "is no JSON")
-                };
-                let problem = Problem { code, place: String::new(), reason: reason.to_owned() };
-                Some((place, Err(problem), rest.get(..length).unwrap_or_default()))
+        let (length, value) = first_value(rest)?;
+        self.at = begin + length;
+        Some((place, value, rest.get(..length).unwrap_or_default()))
+    }
+}
+
+/// The first value of a text, within its memory budget, and the length to skip.
+fn first_value(text: &str) -> Option<(usize, Result<Value, Problem>)> {
+    let problem =
+        |code, reason: &str| Problem { code, place: String::new(), reason: reason.into() };
+    let start = &text[..text.floor_char_boundary(json::UNCHECKED_BYTES_MAX)];
+    let mut values = Deserializer::from_str(start).into_iter::<Value>();
+    let error = match values.next()? {
+        Ok(value) => return Some((values.byte_offset(), Ok(value))),
+        Err(error) if error.is_eof() && start.len() < text.len() => {
+            let mut skipped = Deserializer::from_str(text).into_iter::<IgnoredAny>();
+            let length = skipped.next()?.map(|_| skipped.byte_offset());
+            let parsed = length.map(|length| (length, json::parse(&text.as_bytes()[..length])));
+            match parsed {
+                Ok((length, Ok(value))) => return Some((length, Ok(value))),
+                Ok((length, Err(ParseError::OverBudget(_)))) => {
+                    return Some((
+                        length,
+                        Err(problem(ErrorCode::FileTooLarge, OverBudget::REASON)),
+                    ));
+                }
+                Ok((_, Err(ParseError::Syntax(error)))) | Err(error) => error,
             }
         }
-    }
+        Err(error) => error,
+    };
+    let line = text.find('\n').map_or(text.len(), |line| line + 1);
+    Some((
+        line,
+        Err(match error.is_eof() {
+            true => problem(ErrorCode::FileCut, "ends in the middle"),
+            false => problem(ErrorCode::FileUnreadable, "is no JSON"),
+        }),
+    ))
 }
 
 #[cfg(test)]
@@ -79,6 +99,10 @@ mod tests {
             [r#"{"a":1}"#, "MED-FILE-002", r#"{"c":3}"#]
         );
         assert_eq!(read("[{\"a\":1},{\"b\":"), [r#"{"a":1}"#, "MED-FILE-003"]);
+        let dense = format!("{{\"a\":[{}0]}} 7", "0,".repeat(300_000));
+        assert_eq!(read(&dense), [ErrorCode::FileTooLarge.as_str(), "7"]);
+        let long = format!("\"{}\"", "a".repeat(300_000));
+        assert_eq!(read(&format!("{long} 7")), [long.as_str(), "7"]);
         assert!(read(" \n").is_empty());
     }
 }

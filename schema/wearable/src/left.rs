@@ -1,7 +1,8 @@
 //! What is left out, named up to a limit and counted after it.
 
-use schema_drafts::LeftOut;
+use schema_drafts::{LeftOut, Part};
 use schema_types::error_code::ErrorCode;
+use schema_types::phi::Phi;
 
 use crate::limits::LEFT_MAX;
 
@@ -56,6 +57,13 @@ impl Left {
         } else {
             self.more += 1;
         }
+    }
+
+    /// A part without drafts that puts `bytes` into quarantine; `None` when nothing was skipped.
+    pub(crate) fn into_part(self, bytes: Vec<u8>) -> Option<Part> {
+        let left = self.finish();
+        let place = left.first()?.place.clone();
+        Some(Part { place, left, bytes: Phi::new(bytes), ..Part::default() })
     }
 
     pub(crate) fn finish(mut self) -> Vec<LeftOut> {

@@ -25,7 +25,7 @@ mod person;
 mod text;
 mod unit;
 
-use schema_drafts::{Format, Part, Reading, Refusal};
+use schema_drafts::{Format, Part, Parts, Reading, Refusal};
 use schema_types::error_code::ErrorCode;
 
 pub use apple::AppleHealthParts;
@@ -52,11 +52,24 @@ pub fn read_of(
     reading: &Reading<'_>,
     person: Option<&Person>,
 ) -> Result<Vec<Part>, Refusal> {
+    read_parts(format, bytes, reading, person)?.collect()
+}
+
+/// [`read_of`] without holding all drafts in memory at once.
+///
+/// # Errors
+/// As [`read_of`].
+pub fn read_parts(
+    format: Format,
+    bytes: &[u8],
+    reading: &Reading<'_>,
+    person: Option<&Person>,
+) -> Result<Parts, Refusal> {
     match format {
         Format::OpenMHealth => openmhealth::read(bytes, reading, person),
-        Format::AppleHealth => apple::read(bytes, reading, person),
+        Format::AppleHealth => apple::read(bytes, reading, person).map(Parts::from),
         Format::Fitbit => fitbit::read(bytes, reading, person),
-        Format::DeviceMessages => messages::read(bytes, reading),
+        Format::DeviceMessages => messages::read(bytes, reading).map(Parts::from),
         Format::Hl7 | Format::Fhir | Format::Cda | Format::X12 | Format::Dicom | Format::Table => {
             let reason = format!("{} is no format of wearables", format.as_str());
             Err(Refusal::new(ErrorCode::FileFormat, "", reason))

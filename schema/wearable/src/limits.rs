@@ -24,3 +24,13 @@ pub(crate) const EXPORT_PART_BYTES_MAX: usize = 16 << 20;
 pub(crate) const COLUMNS_MAX: usize = 512;
 /// Measurements of one message.
 pub(crate) const MEASUREMENTS_MAX: usize = 256;
+/// Rows of a Fitbit table of days that are converted at once.
+pub(crate) const DAY_ROWS_MAX: usize = 200;
+/// Estimated bytes of a row of a table in memory.
+pub(crate) const ROW_MEMORY_BYTES: usize = 192;
+/// Estimated bytes of one value of a curve.
+pub(crate) const SAMPLE_MEMORY_BYTES: usize = 112;
+/// Estimated bytes of a record or data point, most of which become a value of a curve.
+pub(crate) const POINT_MEMORY_BYTES: usize = 1_536;
+/// Estimated bytes of an attribute of an export; an element counts as two.
+pub(crate) const ELEMENT_MEMORY_BYTES: usize = 96;

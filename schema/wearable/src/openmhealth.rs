@@ -12,14 +12,15 @@ use std::collections::BTreeMap;
 
 use body::Fact;
 use chrono::NaiveDate;
-use schema_drafts::{Part, Reading, Refusal};
+use schema_budget::Budget;
+use schema_drafts::{PartList, Parts, Reading, Refusal};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Map, Value, json};
 
 use crate::day::{Amount, Day, Sample};
 use crate::json::Values;
 use crate::left::{Left, Problem};
-use crate::limits::{SINGLE_VALUES_A_DAY_MAX, USERS_MAX};
+use crate::limits::{POINT_MEMORY_BYTES, SINGLE_VALUES_A_DAY_MAX, USERS_MAX};
 use crate::observation::{About, When, instant, observation};
 use crate::parts::{Maker, PartsOf};
 use crate::person::{Owner, Person};
@@ -77,38 +78,40 @@ pub(crate) fn read(
     bytes: &[u8],
     reading: &Reading<'_>,
     person: Option<&Person>,
-) -> Result<Vec<Part>, Refusal> {
+) -> Result<Parts, Refusal> {
     let text = decoded(bytes);
     let mut users = BTreeMap::<String, OfUser>::new();
-    let (mut left, mut is_anyone) = (Left::default(), false);
+    let (mut left, mut skipped) = (Left::default(), String::new());
+    let mut budget = Budget::for_input(bytes.len());
     for (place, value, text) in Values::new(&text) {
-        let points = match value {
-            Ok(value) => points(value, &place),
-            Err(problem) => vec![(place, Err(problem))],
-        };
-        for (place, point) in points {
-            let read = point.and_then(|point| self::point(&point, reading, person.is_some()));
-            match read {
+        let is_list = value.as_ref().is_ok_and(|value| value["body"].is_array());
+        for (place, point) in points(value, place) {
+            budget.charge(POINT_MEMORY_BYTES)?;
+            // A point of a list is kept by itself: the others may be of other users.
+            let own = point.as_ref().ok().filter(|_| is_list).map(Value::to_string);
+            budget.charge(own.as_ref().map_or(0, String::len))?;
+            let kept = match point.and_then(|point| self::point(&point, reading, person.is_some()))
+            {
                 Ok((header, schema, fact)) => {
-                    is_anyone = true;
                     let of_user = users.entry(header.user.clone()).or_default();
-                    if !of_user.text.ends_with(text) {
-                        of_user.text.push_str(text);
-                        of_user.text.push('\n');
-                    }
                     of_user.measured.push(Measured { header, schema, fact, place });
+                    &mut of_user.text
                 }
-                Err(problem) => left.push(problem.within(&place)),
-            }
+                Err(problem) => {
+                    left.push(problem.within(&place));
+                    &mut skipped
+                }
+            };
+            kept.push_str(own.as_deref().unwrap_or(text).trim_end());
+            kept.push('\n');
         }
         if users.len() > USERS_MAX {
             return Err(Refusal::new(ErrorCode::FileTooLarge, "", "there are too many users"));
         }
     }
-    let mut left = left.finish();
-    if !is_anyone {
+    if users.is_empty() {
         let nothing = || Refusal::new(ErrorCode::FileMissing, "", "there is no data point");
-        let first = left.drain(..).next();
+        let first = left.finish().into_iter().next();
         return Err(first.map_or_else(nothing, |one| Refusal::new(one.code, one.place, one.reason)));
     }
     let named = users.keys().filter(|user| !user.is_empty()).count();
@@ -117,29 +120,37 @@ pub(crate) fn read(
         return Err(Refusal::new(ErrorCode::FilePerson, "", reason));
     }
     let is_shared = users.len() > 1;
-    let mut parts = Vec::new();
+    let mut parts = PartList::for_input(bytes.len());
     for (number, (user, of_user)) in users.into_iter().enumerate() {
         let owner = Owner::new(person, &user, reading);
         let mut of = PartsOf::new(owner, &format!("user {}", number + 1), None);
         if is_shared {
             of.bytes = of_user.text.into_bytes();
+        } else {
+            of.left = std::mem::take(&mut left);
         }
-        left.drain(..).for_each(|left| of.leave(left));
         add(of_user.measured, &mut of);
         parts.extend(of.finish());
     }
-    Ok(parts)
+    // The text of one user does not contain what was skipped.
+    parts.extend(left.into_part(skipped.into_bytes()));
+    parts.finish()
 }
 
 /// A value is a data point, or has a list of them, or one header for several bodies.
-fn points(value: Value, place: &str) -> Vec<(String, Result<Value, Problem>)> {
-    let list = value.get("body").and_then(Value::as_array);
-    let Some(list) = list else { return vec![(place.to_owned(), Ok(value))] };
-    let named = |(index, one): (usize, &Value)| {
-        let point = match value.get("header") {
-            None => one.clone(),
-            Some(header) => {
-                let mut header = header.clone();
+fn points(
+    mut value: Result<Value, Problem>,
+    place: String,
+) -> Box<dyn Iterator<Item = (String, Result<Value, Problem>)>> {
+    let list = value.as_mut().ok().and_then(|value| value.get_mut("body")?.as_array_mut());
+    let Some(list) = list.map(std::mem::take) else {
+        return Box::new(std::iter::once((place, value)));
+    };
+    let header = value.ok().and_then(|mut value| Some(value.get_mut("header")?.take()));
+    Box::new(list.into_iter().enumerate().map(move |(index, one)| {
+        let point = match header.clone() {
+            None => one,
+            Some(mut header) => {
                 // Each needs a name of its own.
                 let name = if header.get("uuid").is_some() { "uuid" } else { "id" };
                 if let Some(id) = header.get(name).and_then(Value::as_str) {
@@ -149,8 +160,7 @@ fn points(value: Value, place: &str) -> Vec<(String, Result<Value, Problem>)> {
             }
         };
         (format!("{place}.body[{index}]"), Ok(point))
-    };
-    list.iter().enumerate().map(named).collect()
+    }))
 }
 
 fn point(

@@ -8,10 +8,11 @@ mod write;
 
 use chrono::{DateTime, NaiveDateTime, TimeDelta};
 use fault::Fault;
-use schema_drafts::{Reading, Refusal};
+use schema_drafts::{PartList, Reading, Refusal};
 use schema_types::phi::Phi;
 
 use crate::envelope::{Group, Interchange, Set, interchanges};
+use crate::limits::FILE_BYTES_MAX;
 use crate::read::read_set;
 use crate::segment::segments;
 use crate::text::decode;
@@ -116,11 +117,17 @@ fn judge<'a>(group: &'a Group<'a>, reading: &Reading<'_>) -> Vec<Judged<'a>> {
         if !numbers.insert(control) {
             codes.push("23");
         }
-        let mut parts = Vec::new();
+        let mut parts = PartList::for_input(FILE_BYTES_MAX);
         read_set(reading, set, &mut parts);
-        let mut faults = rules::faults(set);
-        fault::add_left_out(&mut faults, &parts, set);
-        let is_taken = parts.iter().any(|part| !part.drafts.is_empty());
+        let (mut faults, mut is_taken) = (rules::faults(set), false);
+        for part in parts.finish().into_iter().flatten() {
+            let Ok(part) = part else {
+                is_taken = false;
+                break;
+            };
+            fault::add_left_out(&mut faults, std::slice::from_ref(&part), set);
+            is_taken |= !part.drafts.is_empty();
+        }
         let verdict = match () {
             () if !codes.is_empty() || !is_taken => Verdict::Rejected,
             () if faults.is_empty() => Verdict::Accepted,

@@ -7,7 +7,7 @@ mod policies;
 mod team;
 
 use rust_decimal::Decimal;
-use schema_drafts::{DraftName, LeftOut, Part, concept, identifier};
+use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ struct Parts<'a> {
 }
 
 /// Reads every claim of a transaction.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
         let (own, claims) = loops(level.segments, |segment| segment.name() == "CLM");

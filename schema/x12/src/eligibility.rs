@@ -3,7 +3,7 @@
 mod benefits;
 mod words;
 
-use schema_drafts::{DraftName, LeftOut, Part, concept, identifier, period};
+use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier, period};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -33,7 +33,7 @@ struct Subject<'a> {
 }
 
 /// Reads every question or answer of a transaction.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
         let says = |name: &str| named(level.segments, name).is_some();

@@ -1,6 +1,6 @@
 //! 834: who is insured, since when and until when. Each INS loop is a part of its own.
 
-use schema_drafts::{LeftOut, Part, concept, period};
+use schema_drafts::{LeftOut, PartList, concept, period};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ use crate::shelf::{Shelf, part_left};
 use crate::systems;
 
 /// Reads every member of a transaction.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let segments = context.set.segments.get(1..).unwrap_or_default();
     let (head, members) = loops(segments, |segment| segment.name() == "INS");
     for own in members {

@@ -48,5 +48,5 @@ mod text;
 mod unpaid;
 
 pub use acknowledge::{Answer, Verdict, acknowledge};
-pub use read::read;
+pub use read::{read, read_parts};
 pub use unpaid::{Unpaid, Why, unpaid};

@@ -2,7 +2,7 @@
 //! person is a part of its own, and so is the payment as a whole.
 
 use rust_decimal::Decimal;
-use schema_drafts::{LeftOut, Part, coding, concept};
+use schema_drafts::{LeftOut, Part, PartList, coding, concept};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ use crate::shelf::{Shelf, part_left, refer};
 use crate::systems;
 
 /// Reads every member of a payment, and the payment.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let segments = context.set.segments.get(1..).unwrap_or_default();
     let (head, entities) = loops(segments, |segment| segment.name() == "ENT");
     let payment = Payment::new(context, head);

@@ -1,6 +1,6 @@
 //! A whole file: every transaction to the reader of its kind.
 
-use schema_drafts::{LeftOut, Part, Reading, Refusal};
+use schema_drafts::{LeftOut, Part, PartList, Parts, Reading, Refusal};
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
 
@@ -20,10 +20,18 @@ use crate::{claim, eligibility, enrolment, premium, remittance, review, status};
 /// # Errors
 /// When the file is no X12, is too large, or has no transaction.
 pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+    read_parts(bytes, reading)?.collect()
+}
+
+/// [`read`] without holding all drafts in memory at once.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_parts(bytes: &[u8], reading: &Reading<'_>) -> Result<Parts, Refusal> {
     let text = decode(bytes)?;
     let segments = segments(&text)?;
     let interchanges = interchanges(&segments);
-    let (mut parts, mut count) = (Vec::new(), 0);
+    let (mut parts, mut count) = (PartList::for_input(bytes.len()), 0);
     for interchange in &interchanges {
         for ta1 in &interchange.answers {
             count += 1;
@@ -32,17 +40,18 @@ pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
         for set in interchange.groups.iter().flat_map(|group| &group.sets) {
             count += 1;
             read_set(reading, set, &mut parts);
+            parts.check()?;
         }
     }
     if count == 0 {
         let reason = "the file has no transaction";
         return Err(Refusal::new(ErrorCode::FileMissing, "ISA", reason));
     }
-    Ok(parts)
+    parts.finish()
 }
 
 /// Reads one transaction.
-pub(crate) fn read_set(reading: &Reading<'_>, set: &Set<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read_set(reading: &Reading<'_>, set: &Set<'_>, parts: &mut PartList) {
     let context = Context::new(reading, set);
     let begin = parts.len();
     match set.kind() {
@@ -72,11 +81,10 @@ pub(crate) fn read_set(reading: &Reading<'_>, set: &Set<'_>, parts: &mut Vec<Par
 }
 
 /// The file ends within the transaction: what it ends with may lack anything.
-fn leave_last(set: &Set<'_>, parts: &mut [Part]) {
+fn leave_last(set: &Set<'_>, parts: &mut PartList) {
     // The payment as a whole comes last, and is as incomplete.
     let count = if matches!(set.kind(), "835" | "820") { 2 } else { 1 };
-    let begin = parts.len().saturating_sub(count);
-    for part in parts.iter_mut().skip(begin) {
+    for part in parts.last_mut(count) {
         part.drafts.clear();
         let reason = "the file ends here, before the end of the transaction";
         part.left = vec![LeftOut::new(ErrorCode::FileCut, part.place.clone(), reason)];

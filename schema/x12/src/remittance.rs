@@ -3,7 +3,7 @@
 mod balance;
 mod benefit;
 
-use schema_drafts::{DraftName, Part};
+use schema_drafts::{DraftName, PartList};
 
 use crate::context::Context;
 use crate::envelope::Unit;
@@ -23,7 +23,7 @@ struct Remittance<'a> {
 }
 
 /// Reads every claim of a payment, and the payment.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let remittance = Remittance::new(context);
     // The payment alone keeps no person: only numbers and amounts of its claims.
     let is_summary = find(context.set.segments, "NM1", "QC").is_none()

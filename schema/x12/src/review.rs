@@ -1,7 +1,7 @@
 //! 278: whether an insurer agrees to care beforehand: the question as a `Claim` for
 //! preauthorization, the answer as a `ClaimResponse`.
 
-use schema_drafts::{DraftName, LeftOut, Part, coding, concept, identifier};
+use schema_drafts::{DraftName, LeftOut, PartList, coding, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ struct Review<'a> {
 }
 
 /// Reads every question or answer of a transaction.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let segments = context.set.segments.get(1..).unwrap_or_default();
     let level = |segment: &Segment<'_>| {
         segment.name() == "HL" && matches!(segment.at(3), "20" | "21" | "22" | "23")

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use schema_budget::Budget;
 use schema_drafts::Refusal;
 use schema_types::error_code::ErrorCode;
 
@@ -10,6 +11,9 @@ use crate::limits::SEGMENT_BYTES_MAX;
 
 /// How many elements an ISA has.
 const ISA_ELEMENTS: usize = 16;
+
+/// Estimated bytes of a segment in the list of all segments and in its loops.
+const SEGMENT_MEMORY_BYTES: usize = 128;
 
 /// The characters that part an interchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,11 +85,12 @@ impl Segment<'_> {
 /// The segments of a file, in order.
 ///
 /// # Errors
-/// When it has no readable ISA, or a segment is too long.
+/// When it has no readable ISA, a segment is too long, or there are too many for its size.
 pub(crate) fn segments(text: &str) -> Result<Vec<Segment<'_>>, Refusal> {
     let mut rest = skip_gaps(text);
     let mut found: Vec<Segment<'_>> = Vec::new();
     let (mut layout, mut number, mut begin) = (None, 0, 0);
+    let mut budget = Budget::for_input(text.len());
     while !rest.is_empty() {
         if is_isa(rest) {
             settle_components(found.get_mut(begin..).unwrap_or_default());
@@ -108,6 +113,7 @@ pub(crate) fn segments(text: &str) -> Result<Vec<Segment<'_>>, Refusal> {
             continue;
         }
         number = if segment.name() == "ST" { 1 } else { number + 1 };
+        budget.charge(SEGMENT_MEMORY_BYTES)?;
         found.push(Segment { number, ..segment });
     }
     settle_components(found.get_mut(begin..).unwrap_or_default());

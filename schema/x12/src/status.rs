@@ -4,7 +4,7 @@
 mod answer;
 mod words;
 
-use schema_drafts::{DraftName, LeftOut, Part, concept, identifier};
+use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -33,7 +33,7 @@ struct Asked<'a> {
 }
 
 /// Reads every claim of a transaction.
-pub(crate) fn read(context: &Context<'_>, parts: &mut Vec<Part>) {
+pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
         let is_person = matches!(level.code, "22" | "23" | "PT");

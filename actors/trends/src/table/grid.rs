@@ -36,6 +36,14 @@ impl Grid {
                 row: error.position().map_or(0, csv::Position::line),
             })?;
             let row = record.position().map_or(0, |position| line(&text, position));
+            // A quotation mark that is not closed makes one cell of the rows after it.
+            let width =
+                rows.first().map_or(usize::MAX, |(_, names): &(_, csv::StringRecord)| names.len());
+            let is_row =
+                |line: &str| line.split(char::from(stated.unwrap_or(most))).count() >= width;
+            if record.iter().any(|cell| cell.lines().skip(1).any(is_row)) {
+                return Err(TableError::Row { row });
+            }
             let is_statement = row == 1 && stated.is_some();
             if !is_statement && record.iter().any(|cell| !cell.trim().is_empty()) {
                 rows.push((row, record));

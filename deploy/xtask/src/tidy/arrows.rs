@@ -6,8 +6,9 @@ use super::Finding;
 use crate::repository::{Dependency, Package, Repository};
 
 /// Each crate and its level; a crate depends only on lower levels.
-const LEVELS: [(&str, u8); 53] = [
+const LEVELS: [(&str, u8); 54] = [
     ("node-env", 0),
+    ("schema-budget", 1),
     ("schema-types", 1),
     ("schema-api", 1),
     ("schema-wire", 2),
@@ -111,7 +112,8 @@ const OWNED: [(&str, &[&str]); 16] = [
 ];
 
 /// Crates that decide or name things: no runtime, no socket, no randomness of their own.
-const PURE: [&str; 23] = [
+const PURE: [&str; 24] = [
+    "schema-budget",
     "schema-types",
     "schema-drafts",
     "schema-v2map",

@@ -119,7 +119,8 @@ pub(crate) async fn posted(
     let body = if raw.is_empty() {
         Value::Object(serde_json::Map::new())
     } else {
-        serde_json::from_slice(&raw).map_err(|_| ApiError::bad_request("the body is not JSON"))?
+        schema_budget::json::parse_unchecked(&raw)
+            .map_err(|_| ApiError::bad_request("the body is not JSON"))?
     };
     let path = asked.uri.path();
     let mut content = format!("{} {path}\n", asked.method).into_bytes();

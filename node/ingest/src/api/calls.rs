@@ -18,7 +18,7 @@ use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, Timestamp};
 
 use super::access::{admit, audit_refusal, check_purpose, posted};
 use super::shown::call_way;
-use crate::call_lists::{self, CallList, CallLists};
+use crate::call_lists::{self, CALL_LISTS_MAX, CallList, CallLists};
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::{App, AppState};
@@ -97,6 +97,13 @@ async fn set(
     let ward = wanted.ward.unwrap_or_default();
     let changed_by = asked.caller.principal.as_str().to_owned();
     let list = CallList { steps, changed_by, changed_at: gateway.runtime.now() };
+    let CallLists(all) =
+        CallLists::read(&*gateway.runtime.snapshot().await?, &gateway.tenant).await?;
+    let is_new = !list.steps.is_empty() && !all.contains_key(&(facility.to_owned(), ward.clone()));
+    if is_new && all.len() >= CALL_LISTS_MAX {
+        let reason = format!("an organisation has at most {CALL_LISTS_MAX} call lists");
+        return Err(ApiError::new(ErrorCode::EntityLimit, reason));
+    }
     let row = call_lists::row(&gateway.tenant, (facility, &ward), &list);
     let what = (AuditAction::Execute, OPERATION, AuditOutcome::Done);
     let draft = gateway.draft(&asked.caller, &posted.origin, entity, what);

@@ -247,8 +247,8 @@ async fn note(
         let parts = json!({ "recipient": recipient, "why": why, "until": until });
         format!("{SUSPENDED}{parts}")
     } else {
-        let address: String =
-            posted.optional_text("address").chars().take(PART_LENGTH_MAX).collect();
+        let has_address = !posted.optional_text("address").trim().is_empty();
+        let address = if has_address { text("address")? } else { String::new() };
         let at = time_of("at")?.unwrap_or_else(|| app.gateway.runtime.now().unix_micros());
         let parts = json!({
             "recipient": recipient, "address": address, "what": text("what")?, "why": why, "at": at,

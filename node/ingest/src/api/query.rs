@@ -40,7 +40,7 @@ pub(crate) async fn post_query(
 
 async fn post(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<api::QueryAnswer> {
     let received = receive_small(app, &asked.headers, body).await?;
-    let body: Value = serde_json::from_slice(&received.bytes)
+    let body: Value = schema_budget::json::parse_unchecked(&received.bytes)
         .map_err(|_| ApiError::bad_request("the body is not JSON"))?;
     let text = body.get("query").and_then(Value::as_str);
     let text = text.ok_or_else(|| ApiError::bad_request("the body must have the text query"))?;

@@ -34,6 +34,8 @@ use crate::json::instant;
 const EMERGENCY_MICROS: i64 = 3_600 * MICROS_PER_SECOND;
 /// Patients that are named in one finding.
 const NAMED_MAX: usize = 100;
+/// Characters of a finding; it is stored in full in an audit record.
+const FINDING_CHARACTERS_MAX: usize = 400;
 /// Patients in a day from which on somebody saw many.
 const MANY_PATIENTS: u64 = 50;
 /// The usual hours, local time.
@@ -263,9 +265,10 @@ async fn reviewed(
     body: Body,
 ) -> ApiResult<Reviewed> {
     let posted = posted(app, asked, body).await?;
-    let finding: String = posted.text("finding")?.trim().chars().take(120).collect();
-    if finding.is_empty() {
-        return Err(ApiError::bad_request("a review has a finding"));
+    let finding = posted.text("finding")?.trim().to_owned();
+    if finding.is_empty() || finding.chars().count() > FINDING_CHARACTERS_MAX {
+        let reason = format!("finding has 1 to {FINDING_CHARACTERS_MAX} characters");
+        return Err(ApiError::bad_request(reason));
     }
     let missing = || ApiError::bad_request("there is no such emergency").with_status(404);
     let (shard, index) = id.split_once('.').ok_or_else(missing)?;

@@ -266,7 +266,7 @@ async fn tried(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<Reh
     let profile = match asked.parameter("profile") {
         None => None,
         Some(text) => {
-            let change: Value = serde_json::from_str(text)
+            let change: Value = schema_budget::json::parse(text.as_bytes())
                 .map_err(|_| ApiError::bad_request("profile is not JSON"))?;
             Some(changed(&SourceProfile::default(), &change).map_err(ApiError::bad_request)?)
         }
@@ -287,7 +287,7 @@ fn entrance(bytes: &[u8]) -> Option<RequestTarget> {
     if !text.starts_with(b"{") {
         return None;
     }
-    let value: Value = serde_json::from_slice(text).unwrap_or_default();
+    let value: Value = schema_budget::json::parse(text).unwrap_or_default();
     let member = |name| value.get(name).and_then(Value::as_str);
     Some(match (member("resourceType"), member("id")) {
         (Some("Bundle") | None, _) => RequestTarget::new("POST", "/fhir"),

@@ -32,7 +32,9 @@ pub(super) struct StepRequest {
 
 /// What the audit record of a step says: its path, and the reason behind a colon.
 pub(super) fn operation(path: &str, reason: &str) -> String {
-    let reason: String = reason.trim().chars().take(REASON_CHARACTERS_MAX).collect();
+    let mut characters = reason.trim().chars();
+    let mut reason: String = characters.by_ref().take(REASON_CHARACTERS_MAX).collect();
+    reason.extend(characters.next().map(|_| '…'));
     let reason = reason.replace(char::is_control, " ");
     let path = path.trim_start_matches("/api/v1/");
     if reason.is_empty() { format!("cluster {path}") } else { format!("cluster {path}: {reason}") }

@@ -130,8 +130,11 @@ async fn records(
     let mut waiting = vec![patient.clone()];
     let mut seen = Vec::new();
     while let Some(entity) = waiting.pop() {
-        if seen.contains(&entity) || seen.len() >= JOINED_RECORDS_MAX {
+        if seen.contains(&entity) {
             continue;
+        }
+        if seen.len() >= JOINED_RECORDS_MAX {
+            return Err(crate::fhir::search::too_many());
         }
         // What the entity says of an empty interval is nothing.
         let read = Read::Timeline { from: Timestamp::MAX, to: Timestamp::MAX };

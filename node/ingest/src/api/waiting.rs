@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::access::unexpected;
 use super::lookup;
 use super::quarantine::shown;
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
 use crate::http::request::RequestHead;
@@ -31,7 +32,7 @@ pub(crate) async fn get_waiting(
 }
 
 async fn waiting(app: &App, asked: &RequestHead, id: &str) -> ApiResult<QuarantineList> {
-    asked.only(&[])?;
+    asked.only(&["after"])?;
     let gateway = &app.gateway;
     let patient = lookup::patient(app, asked, id, "waiting").await?;
     let question = Command::Read(Read::State);
@@ -39,19 +40,23 @@ async fn waiting(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Quaranti
     let Reply::State(state) = reply else { return unexpected() };
     let numbers = state.demographics.identifiers.iter().filter(|number| number.is_of_person());
     let whom = PatientNames { key: patient.key(), numbers: numbers.collect() };
-    let snapshot = gateway.runtime.snapshot().await?;
-    let (mut items, mut after, mut looked_at) = (Vec::new(), None, 0);
+    let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
+    let mut after = asked.number("after")?;
+    let (mut items, mut looked_at) = (Vec::new(), 0);
     loop {
-        let (records, has_more) = quarantine::list(&*snapshot, after, PAGE_ITEMS_MAX).await?;
-        for record in records.iter().filter(|record| record.resolved_at.is_none()) {
-            if quarantine::is_of(gateway, record) && looked_at < WAITING_LOOKED_AT_MAX {
+        let (records, has_more) = quarantine::list(&snapshot, after, PAGE_ITEMS_MAX).await?;
+        for record in &records {
+            if record.resolved_at.is_none() && quarantine::is_of(gateway, record) {
+                if looked_at >= WAITING_LOOKED_AT_MAX {
+                    return Ok(QuarantineList { items, next: after.map(|id| id.to_string()) });
+                }
                 looked_at += 1;
-                if whom.is_in(&quarantine::raw(&*snapshot, record).await?) {
+                if whom.is_in(&quarantine::raw(&snapshot, record).await?) {
                     items.push(shown(record));
                 }
             }
+            after = record.id.parse().ok();
         }
-        after = records.last().and_then(|record| record.id.parse().ok());
         if !has_more || after.is_none() {
             return Ok(QuarantineList { items, next: None });
         }
@@ -67,7 +72,7 @@ struct PatientNames<'a> {
 impl PatientNames<'_> {
     /// Whether bytes that could not be taken are about the patient, as far as they can be read.
     fn is_in(&self, raw: &[u8]) -> bool {
-        match serde_json::from_slice::<Value>(raw) {
+        match schema_budget::json::parse(raw) {
             Ok(resource) => self.is_in_resource(&resource),
             Err(_) => self.is_in_message(&String::from_utf8_lossy(raw)),
         }

@@ -153,7 +153,8 @@ impl AnswerForm {
         if json.is_empty() {
             return Ok(Bytes::new());
         }
-        let mut resource: Value = serde_json::from_slice(json).map_err(|_| failed())?;
+        let mut resource: Value =
+            schema_budget::json::parse_unchecked(json).map_err(|_| failed())?;
         if let Some(told) = self.told {
             tell_links(&mut resource, told);
         }

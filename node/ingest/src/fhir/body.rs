@@ -2,8 +2,10 @@
 
 use actors_runtime::SubmitError;
 use bytes::Bytes;
+use schema_budget::json::ParseError;
+use schema_budget::{Budget, OverBudget};
 use schema_fhir::FhirError;
-use schema_r4::xml::{XmlError, XmlFault, from_xml};
+use schema_r4::xml::{XmlError, XmlFault, from_xml_within};
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
@@ -51,8 +53,14 @@ pub(super) fn posted(asked: &RequestHead, body: &[u8]) -> Result<Value, ApiError
     if asked.header("content-type").is_some_and(is_xml) {
         return Ok(from_xml(body).map_err(|error| refusal(&error))?);
     }
-    let read = serde_json::from_slice(body);
-    read.map_err(|_| ApiError::new(ErrorCode::FhirSyntax, "the body is not JSON"))
+    schema_budget::json::parse(body).map_err(|error| match error {
+        ParseError::OverBudget(over) => FhirError::from(over).into(),
+        ParseError::Syntax(_) => ApiError::new(ErrorCode::FhirSyntax, "the body is not JSON"),
+    })
+}
+
+fn from_xml(document: &[u8]) -> Result<Value, XmlError> {
+    from_xml_within(document, Budget::for_input(document.len()).remaining())
 }
 
 async fn json_of(exchange: &Exchange, raw: &Bytes) -> Result<Bytes, ApiError> {
@@ -72,6 +80,7 @@ fn refusal(error: &XmlError) -> FhirError {
         XmlFault::Malformed | XmlFault::Entity | XmlFault::Character | XmlFault::TooDeep => {
             ErrorCode::FhirSyntax
         }
+        XmlFault::TooLarge => return OverBudget.into(),
         XmlFault::Unknown | XmlFault::Repeated | XmlFault::Namespace => ErrorCode::FhirStructure,
     };
     FhirError::new(code, &error.path, error.fault.to_string())

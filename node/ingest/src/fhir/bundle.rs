@@ -9,7 +9,7 @@ use actors_patient::command::WriteMode;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method};
-use schema_fhir::{BundlePlan, FhirError, Resource, check_entries};
+use schema_fhir::{BundlePlan, FhirError, Resource, check_entries, entry_texts};
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
@@ -37,6 +37,8 @@ pub(crate) struct ProcessedBundle {
     pub(crate) duplicate: bool,
     /// Where refused entries are kept.
     pub(crate) quarantined: Vec<u64>,
+    /// Why the first entry failed that is neither stored nor quarantined and can be sent again.
+    pub(crate) transient_failure: Option<ApiError>,
 }
 
 /// Processes a Bundle.
@@ -102,10 +104,12 @@ async fn try_to_process(
         return Err(refusal);
     }
     let quarantined = keep_refused(exchange, &plan, &mut answers).await;
+    let mut failures = answers.refusals().into_iter().map(|(_, error)| error);
+    let transient_failure = failures.find(|error| error.status >= 500 || error.status == 429);
     answer_gets(exchange, &plan, &mut answers).await;
     let duplicate = answers.is_duplicate();
     let bundle = answers.into_bundle(plan.kind);
-    Ok(Some(ProcessedBundle { bundle, duplicate, quarantined }))
+    Ok(Some(ProcessedBundle { bundle, duplicate, quarantined, transient_failure }))
 }
 
 pub(super) async fn read_plan(exchange: &Exchange) -> Result<BundlePlan, ApiError> {
@@ -330,30 +334,30 @@ async fn keep_refused(
     if refused.is_empty() {
         return kept;
     }
-    let Ok(mut sent) = serde_json::from_slice::<Value>(strip_mark(&exchange.body)) else {
-        return kept;
-    };
+    let sent = entry_texts(&exchange.body);
     let type_code = match plan.kind {
         BundleKind::Transaction => "transaction",
         BundleKind::Batch => "batch",
         BundleKind::Collection => "collection",
     };
     for (index, error) in refused {
-        let Some(entry) = sent.pointer_mut(&format!("/entry/{index}")) else { continue };
-        let mut entry = entry.take();
-        let named = entry_at(plan, index);
-        // With references between entries resolved, it can stand alone.
-        if let Some(resource) = named.and_then(|entry| entry.resource.as_ref()) {
-            entry["resource"] = resource.value().clone();
-        }
-        let alone = json!({ "resourceType": "Bundle", "type": type_code, "entry": [entry] });
-        let error = refuse::keep_entry(exchange, alone.to_string().as_bytes(), error).await;
+        let alone =
+            sent.get(index).and_then(|text| schema_budget::json::parse_unchecked(text).ok());
+        let alone = alone.map(|mut entry| {
+            // With references between entries resolved, it can stand alone.
+            if let Some(resource) = entry_at(plan, index).and_then(|entry| entry.resource.as_ref())
+            {
+                entry["resource"] = resource.value().clone();
+            }
+            let mut bundle = json!({ "resourceType": "Bundle", "type": type_code });
+            bundle["entry"] = Value::Array(vec![entry]);
+            bundle.to_string()
+        });
+        // An entry that cannot be separated is kept with the whole bundle (LOSS-1).
+        let alone = alone.as_ref().map_or(&exchange.body[..], String::as_bytes);
+        let error = refuse::keep_entry(exchange, alone, error).await;
         kept.extend(error.quarantine);
         answers.refuse(index, error);
     }
     kept
-}
-
-fn strip_mark(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes)
 }

@@ -94,7 +94,7 @@ async fn answer(
     if media_type.starts_with("application/graphql") {
         posted["query"] = Value::from(String::from_utf8_lossy(&received.bytes));
     } else if !received.bytes.is_empty() {
-        posted = serde_json::from_slice(&received.bytes)
+        posted = schema_budget::json::parse_unchecked(&received.bytes)
             .map_err(|_| ApiError::bad_request("the body is not JSON with a query"))?;
     }
     let query = posted["query"].as_str().unwrap_or_default();

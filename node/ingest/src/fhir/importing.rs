@@ -19,11 +19,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, BodyDataStream};
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use axum::routing::{get, post};
+use bytes::Bytes;
 use flate2::write::MultiGzDecoder;
 use futures::StreamExt;
 use job::{ImportJob, ImportState};
@@ -50,6 +51,10 @@ pub use folder::ImportFolder;
 const OPERATION: &str = "fhir-import Bundle";
 /// Files of one import (LIM-1).
 const INPUTS_MAX: usize = 1_000;
+/// Bytes of a body that are split into lines at once.
+const PLAIN_PIECE_BYTES: usize = 64 * 1024;
+/// The same for gzip, which can expand by a factor of 1,000.
+const GZIP_PIECE_BYTES: usize = 256;
 /// Media types of lines.
 const LINES: [&str; 3] = ["application/fhir+ndjson", "application/ndjson", "application/x-ndjson"];
 
@@ -104,14 +109,10 @@ async fn of_body(
     let mut unpacking = MultiGzDecoder::new(Vec::new());
     let mut lines = Lines::new((0, 0), importer.app.fhir_limits().resource_bytes_max);
     let (mut counted, mut stored) = (Counted::default(), 0);
-    let mut chunks = body.into_data_stream();
-    let pause = Duration::from_millis(BODY_PAUSE_MS_MAX);
+    let (mut chunks, mut pending) = (body.into_data_stream(), Bytes::new());
     loop {
-        let next = tokio::time::timeout(pause, chunks.next()).await;
-        let late = |_| ApiError::bad_request("the rest did not come in time").with_status(408);
-        let chunk = next.map_err(late).and_then(|next| {
-            next.transpose().map_err(|_| ApiError::bad_request("the body was cut off"))
-        });
+        let piece_bytes = if is_packed { GZIP_PIECE_BYTES } else { PLAIN_PIECE_BYTES };
+        let chunk = next_piece(&mut chunks, &mut pending, piece_bytes).await;
         let is_last = matches!(chunk, Ok(None));
         let taken = match chunk {
             Ok(Some(chunk)) if is_packed => {
@@ -144,6 +145,22 @@ async fn of_body(
             return Ok(counted);
         }
     }
+}
+
+/// The next `bytes_max` or fewer bytes of a body; `None` at its end.
+async fn next_piece(
+    chunks: &mut BodyDataStream,
+    pending: &mut Bytes,
+    bytes_max: usize,
+) -> Result<Option<Bytes>, ApiError> {
+    if pending.is_empty() {
+        let pause = Duration::from_millis(BODY_PAUSE_MS_MAX);
+        let late = |_| ApiError::bad_request("the rest did not come in time").with_status(408);
+        let next = tokio::time::timeout(pause, chunks.next()).await.map_err(late)?;
+        let Some(chunk) = next else { return Ok(None) };
+        *pending = chunk.map_err(|_| ApiError::bad_request("the body was cut off"))?;
+    }
+    Ok(Some(pending.split_to(bytes_max.min(pending.len()))))
 }
 
 /// Says how far an import got that was broken off. Sending all of it again does no harm.
@@ -192,7 +209,7 @@ async fn begin(importer: Importer, asked: &RequestHead, body: Body) -> HttpResul
     let app = Arc::clone(&importer.app);
     let gateway = &app.gateway;
     let received = receive_small(&app, &asked.headers, body).await?;
-    let body = serde_json::from_slice(&received.bytes)
+    let body = schema_budget::json::parse_unchecked(&received.bytes)
         .map_err(|_| ApiError::new(ErrorCode::FhirSyntax, "the body is not JSON"))?;
     let inputs = inputs(&body)?;
     let Some(folder) = &app.status.import_folder else {
@@ -272,7 +289,12 @@ fn told(request: &str, begun: Timestamp, inputs: &[String], counted: &Counted) -
             "expression": [format!("{input} line {}", refused.line)],
         })
     });
-    let issues: Vec<Value> = issues.collect();
+    let mut issues: Vec<Value> = issues.collect();
+    let unlisted = counted.refused.saturating_sub(u64::try_from(issues.len()).unwrap_or(u64::MAX));
+    if unlisted > 0 {
+        let text = format!("{unlisted} more rejected lines are not listed; see the quarantine");
+        issues.push(json!({ "severity": "error", "code": "incomplete", "diagnostics": text }));
+    }
     let outcome = if issues.is_empty() {
         message("everything was stored", "informational", IssueSeverity::Information)
     } else {

@@ -153,7 +153,7 @@ async fn kept(response: Response) -> Value {
         let error = ApiError::new(ErrorCode::EntityLimit, reason);
         return bundle(error.status, &HeaderMap::new(), error.outcome());
     };
-    let resource = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
+    let resource = schema_budget::json::parse_unchecked(&bytes).unwrap_or(Value::Null);
     bundle(parts.status.as_u16(), &parts.headers, resource)
 }
 

@@ -8,6 +8,7 @@ use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use schema_budget::json;
 use schema_fhir::visit::Attendance;
 use schema_fhir::{FhirError, Resource};
 use schema_r4::patch::{PatchError, PatchFault, fhirpath_patch, json_patch};
@@ -101,7 +102,8 @@ impl Patch {
 
     fn of_json(bytes: &[u8]) -> Result<Self, FhirError> {
         let wrong = |_| FhirError::new(ErrorCode::FhirSyntax, "", "the patch is not JSON");
-        serde_json::from_slice(bytes).map(Self::Json).map_err(wrong)
+        json::check(bytes)?;
+        json::parse_unchecked(bytes).map(Self::Json).map_err(wrong)
     }
 
     fn of_parameters(resource: &Resource) -> Result<Self, FhirError> {
@@ -235,7 +237,10 @@ pub(super) async fn plan_patch(
         let reason = "a patch changes neither type nor id";
         return Err(FhirError::new(ErrorCode::FhirStructure, "", reason).into());
     }
-    let changed = Resource::from_value(changed)?;
+    // The result has the limits of a resource that is sent whole.
+    let text = changed.to_string();
+    drop(changed);
+    let changed = Resource::parse(text.as_bytes(), &exchange.limits)?;
     let problems = changed.validate();
     if !problems.is_empty() {
         return Err(problems.into());

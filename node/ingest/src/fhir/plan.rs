@@ -107,26 +107,14 @@ pub(crate) fn content_digest(resource: &Resource) -> MessageDigest {
 }
 
 /// Takes out what only the server says: `meta.versionId` and `meta.lastUpdated`.
-pub(crate) fn without_version(resource: Resource) -> Resource {
+pub(crate) fn without_version(mut resource: Resource) -> Resource {
     let carries =
         |meta: &Value| meta.get("versionId").is_some() || meta.get("lastUpdated").is_some();
     if !resource.value().get("meta").is_some_and(carries) {
         return resource;
     }
-    let kept = resource.clone();
-    let mut value = resource.into_value();
-    if let Some(map) = value.as_object_mut() {
-        let mut is_empty = false;
-        if let Some(meta) = map.get_mut("meta").and_then(Value::as_object_mut) {
-            meta.shift_remove("versionId");
-            meta.shift_remove("lastUpdated");
-            is_empty = meta.is_empty();
-        }
-        if is_empty {
-            map.shift_remove("meta");
-        }
-    }
-    Resource::from_value(value).unwrap_or(kept)
+    resource.remove_version();
+    resource
 }
 
 /// Plans a create or an update.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 /// The body of a resource that came as FHIR; `None` for any other and for a deletion.
 pub(crate) fn json(stored: &StoredResource) -> Option<Value> {
     match &stored.body {
-        StoredBody::Json(body) => serde_json::from_slice(body.expose()).ok(),
+        StoredBody::Json(body) => schema_budget::json::parse_unchecked(body.expose()).ok(),
         StoredBody::Observation(_) | StoredBody::Deleted => None,
     }
 }

@@ -107,7 +107,7 @@ async fn arguments(
             let reason = "parameters are posted as a Parameters resource in JSON";
             return Err(ApiError::new(ErrorCode::FhirMediaType, reason));
         }
-        let body = serde_json::from_slice(&received.bytes);
+        let body = schema_budget::json::parse_unchecked(&received.bytes);
         let body = body.map_err(|_| ApiError::new(ErrorCode::FhirSyntax, "the body is no JSON"))?;
         of_body(operation, body)?
     };

@@ -103,11 +103,13 @@ pub(crate) async fn create(
     resource_type: &'static str,
     if_none_exist: Option<&str>,
 ) -> Result<WriteResult, ApiError> {
-    let mut resource = checked(exchange, resource_type, None).await?;
-    let digest = content_digest(&resource);
-    resource.set_id(&exchange.new_id(resource_type, 0));
+    let id = exchange.new_id(resource_type, 0);
     for _ in 0..RACES_MAX {
-        let tried = try_to_create(exchange, (&resource, digest), if_none_exist).await?;
+        // Parsed again for the rare retry, so that it is freed before the store copies the body.
+        let mut resource = checked(exchange, resource_type, None).await?;
+        let digest = content_digest(&resource);
+        resource.set_id(&id);
+        let tried = try_to_create(exchange, (resource, digest), if_none_exist).await?;
         if let WriteAttempt::Done(written) = tried {
             return Ok(written);
         }
@@ -117,10 +119,11 @@ pub(crate) async fn create(
 
 async fn try_to_create(
     exchange: &Exchange,
-    (resource, digest): (&Resource, MessageDigest),
+    (parsed, digest): (Resource, MessageDigest),
     if_none_exist: Option<&str>,
 ) -> Result<WriteAttempt, ApiError> {
-    let (gateway, resource_type) = (&exchange.gateway, resource.resource_type());
+    let (gateway, resource) = (&exchange.gateway, &parsed);
+    let resource_type = resource.resource_type();
     let operation = format!("fhir-create {resource_type}");
     let snapshot = gateway.runtime.snapshot().await?;
     let mut claimed = None;
@@ -141,7 +144,7 @@ async fn try_to_create(
     let wanted =
         WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim: claimed };
     let planned = plan(exchange, &*snapshot, wanted).await?;
-    drop(snapshot);
+    drop((snapshot, parsed));
     try_to_store(exchange, planned, &operation).await
 }
 
@@ -151,16 +154,16 @@ pub(crate) async fn update(
     (resource_type, id): (&'static str, &str),
     if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
-    let resource = checked(exchange, resource_type, Some(id)).await?;
-    let (digest, mode) = (content_digest(&resource), WriteMode::Update);
     let operation = format!("fhir-update {resource_type}");
     for _ in 0..RACES_MAX {
+        let parsed = checked(exchange, resource_type, Some(id)).await?;
+        let (digest, mode) = (content_digest(&parsed), WriteMode::Update);
         let snapshot = exchange.gateway.runtime.snapshot().await?;
-        let resource = &resource;
+        let resource = &parsed;
         let wanted =
             WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim: None };
         let planned = plan(exchange, &*snapshot, wanted).await?;
-        drop(snapshot);
+        drop((snapshot, parsed));
         if let WriteAttempt::Done(written) = try_to_store(exchange, planned, &operation).await? {
             return Ok(written);
         }

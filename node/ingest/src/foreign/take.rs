@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use schema_budget::Budget;
 use schema_drafts::{Format, LeftOut, Part, Reading, Refusal};
 use schema_fhir::FhirError;
 use schema_hl7::time::SourceZone;
@@ -30,6 +31,12 @@ use crate::fhir::read::{accessed, check_purpose_and};
 use crate::fhir::refuse::{CHANNEL, RequestTarget};
 use crate::gateway::{Caller, Gateway};
 use crate::quarantine::{self, RefusedInput};
+
+/// Estimated bytes of a resource in the response to a dry run, which has its body.
+const TRIED_RESOURCE_BYTES: usize = 4_096;
+
+/// The parts of a file, converted one at a time.
+type FileParts = Box<dyn Iterator<Item = Result<Part, ApiError>> + Send>;
 
 /// Where files are sent to.
 pub(crate) const PATH: &str = "/api/v1/files";
@@ -59,7 +66,7 @@ async fn take_whole(
         return Box::pin(take_messages(gateway, caller, file)).await;
     }
     match read_file(gateway, file, None).await {
-        Ok(parts) => take_parts(gateway, caller, file, parts).await,
+        Ok(parts) => take_each(gateway, caller, file, parts).boxed().await,
         Err(error) => {
             check(gateway, caller, file).await?;
             Err(keep(gateway, caller, file, (&file.bytes, error)).await)
@@ -79,7 +86,12 @@ pub(crate) async fn rehearse(
     check(gateway, caller, file).await?;
     accessed(gateway, caller, (gateway.directory("Bundle"), "try-file")).await?;
     let mut taken = TakenFile::default();
+    let mut budget = Budget::for_input(file.bytes.len());
     for part in read_file(gateway, file, mapping).await? {
+        let part = part?;
+        budget
+            .charge(part.drafts.len() * TRIED_RESOURCE_BYTES)
+            .map_err(|over| refused(&over.into()))?;
         let snapshot = gateway.runtime.snapshot().await?;
         match transaction(gateway, &*snapshot, &part, &sent(gateway, file, &part)).await {
             Ok(made) => taken.resources.extend(made.resources),
@@ -111,7 +123,8 @@ pub(crate) async fn replay(
     let parts = read_file(gateway, file, None).await?;
     check(gateway, caller, file).await?;
     let mut left = Vec::new();
-    for part in &parts {
+    for part in parts {
+        let part = &part?;
         left.extend(part.left.iter().cloned());
         Box::pin(store(gateway, caller, file, (part, false))).await?;
     }
@@ -134,28 +147,39 @@ pub fn take_parts<'a>(
     parts: Vec<Part>,
 ) -> BoxFuture<'a, Result<TakenFile, ApiError>> {
     // Erased, or the compiler gives up on the types of what waits for this.
-    take_each(gateway, caller, file, parts).boxed()
+    take_each(gateway, caller, file, Box::new(parts.into_iter().map(Ok))).boxed()
 }
 
 async fn take_each(
     gateway: &Gateway,
     caller: &Caller,
     file: &ForeignFile,
-    parts: Vec<Part>,
+    parts: FileParts,
 ) -> Result<TakenFile, ApiError> {
     check(gateway, caller, file).await?;
     let (mut taken, mut first) = (TakenFile::default(), None);
-    for part in &parts {
+    for part in parts {
+        let part = &part?;
         match Box::pin(store(gateway, caller, file, (part, true))).await {
             Ok(stored) => {
-                taken.resources.extend(stored.resources);
+                // A batch quarantines only the entries whose content is wrong, not conflicts.
+                let is_kept = stored.quarantined.len() >= stored.left.len();
+                let conflict = stored.left.iter().find(|left| left.code != ErrorCode::AccessDenied);
+                if let Some(LeftOut { place, reason, .. }) = conflict.filter(|_| !is_kept) {
+                    let error = placed(ErrorCode::FileValue, place, reason.clone());
+                    let error = keep(gateway, caller, file, (part_bytes(file, part), error)).await;
+                    taken.quarantined.push(item_of(&error)?);
+                }
+                // Only a dry run returns bodies; those of a long file would fill the memory.
+                let without_body = |one| TakenResource { body: Phi::default(), ..one };
+                taken.resources.extend(stored.resources.into_iter().map(without_body));
                 taken.left.extend(stored.left);
                 taken.quarantined.extend(stored.quarantined);
             }
             Err(error) if !error.concerns_content() => return Err(error),
             Err(error) => {
                 let error = keep(gateway, caller, file, (part_bytes(file, part), error)).await;
-                taken.quarantined.extend(error.quarantine);
+                taken.quarantined.push(item_of(&error)?);
                 taken.left.push(left_out(&error, part));
                 first.get_or_insert(error);
             }
@@ -163,7 +187,7 @@ async fn take_each(
         if let Some(left) = part.left.first() {
             let error = refusal(left, part.left.len());
             let error = keep(gateway, caller, file, (part_bytes(file, part), error)).await;
-            taken.quarantined.extend(error.quarantine);
+            taken.quarantined.push(item_of(&error)?);
             taken.left.extend(part.left.iter().cloned());
             first.get_or_insert(error);
         }
@@ -195,7 +219,7 @@ async fn take_messages(
     if let Some(left) = taken.left.first() {
         let error = refusal(left, taken.left.len());
         let error = keep(gateway, caller, file, (&file.bytes, error)).await;
-        taken.quarantined.extend(error.quarantine);
+        taken.quarantined.push(item_of(&error)?);
     }
     let came = Arrival { kind: file.format.as_str(), ..Arrival::default() };
     arrivals::note_client(gateway, caller, file.source.as_str(), &came);
@@ -215,7 +239,7 @@ async fn read_file(
     gateway: &Gateway,
     file: &ForeignFile,
     mapping: Option<&str>,
-) -> Result<Vec<Part>, ApiError> {
+) -> Result<FileParts, ApiError> {
     let knowledge = gateway.registry.current(gateway).await?;
     let source = knowledge.sources.get(file.source.as_str());
     let zone = source.and_then(|source| SourceZone::named(&source.profile.time_zone));
@@ -233,18 +257,19 @@ async fn read_file(
     };
     let read = gateway.offload.run(read).await;
     let read = read.map_err(|_| actors_runtime::SubmitError::OutcomeUnknown)?;
-    let names = source.map(|source| &source.profile.authorities).filter(|names| !names.is_empty());
-    let read = read.map(|mut parts| {
-        if let Some(names) = names {
-            let called = |system: &str| {
-                let name = names.get(system)?;
-                Some(knowledge.authorities.uri(name).unwrap_or_else(|| name.clone()))
-            };
-            parts.iter_mut().for_each(|part| known::rename_authorities(part, &called));
+    let names = source.map(|source| source.profile.authorities.clone()).unwrap_or_default();
+    let parts = read.map_err(|refusal| refused(&refusal))?.map(move |part| {
+        let mut part = part.map_err(|refusal| refused(&refusal))?;
+        let called = |system: &str| {
+            let name = names.get(system)?;
+            Some(knowledge.authorities.uri(name).unwrap_or_else(|| name.clone()))
+        };
+        if !names.is_empty() {
+            known::rename_authorities(&mut part, &called);
         }
-        parts
+        Ok(part)
     });
-    read.map_err(|refusal| refused(&refusal))
+    Ok(Box::new(parts))
 }
 
 /// Why nothing of a file can be read, as an answer.
@@ -301,7 +326,11 @@ async fn try_to_store(
         }
         processed => processed?,
     };
-    Ok(answered(resources, &processed))
+    // An entry that failed for a passing reason is not in quarantine: the sender must retry.
+    match processed.transient_failure {
+        Some(error) => Err(error),
+        None => Ok(answered(resources, &processed)),
+    }
 }
 
 /// What became of each resource of a bundle.
@@ -371,6 +400,11 @@ fn refusal(first: &LeftOut, count: usize) -> ApiError {
         _ => format!(" (the first of {count} things that were left out)"),
     };
     placed(*code, place, format!("{reason}{more}"))
+}
+
+/// The item that [`keep`] made. Without one the file must not be acknowledged (LOSS-1).
+fn item_of(error: &ApiError) -> Result<u64, ApiError> {
+    error.quarantine.ok_or_else(|| error.clone())
 }
 
 /// Keeps bytes that were refused; the error then names the item.

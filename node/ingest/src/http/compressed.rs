@@ -12,7 +12,9 @@ use schema_types::error_code::ErrorCode;
 use tokio::sync::Semaphore;
 
 use super::app::{App, BUDGET_UNIT_BYTES};
-use super::limits::{REFUSED_PREFIX_BYTES_MAX, RETRY_AFTER_MS};
+use super::limits::{
+    GZIP_ALLOWANCE_BYTES, GZIP_RATIO_MAX, REFUSED_PREFIX_BYTES_MAX, RETRY_AFTER_MS,
+};
 use super::request::{BodyError, RequestBody};
 use crate::error::ApiError;
 
@@ -65,6 +67,7 @@ fn unpack(
     bytes_max: usize,
     budget: &Arc<Semaphore>,
 ) -> Result<RequestBody, BodyError> {
+    let expanded_max = packed.len().saturating_mul(GZIP_RATIO_MAX).max(GZIP_ALLOWANCE_BYTES);
     let mut decoder = MultiGzDecoder::new(packed);
     let (mut held, mut shares) = (Vec::new(), Vec::new());
     loop {
@@ -79,6 +82,12 @@ fn unpack(
         if held.len() > bytes_max {
             held.truncate(REFUSED_PREFIX_BYTES_MAX);
             return Err(BodyError::TooLarge(held.into()));
+        }
+        if held.len() > expanded_max {
+            let reason = format!(
+                "the body expands to more than {GZIP_RATIO_MAX} times its size; send it uncompressed"
+            );
+            return Err(BodyError::Failed(ApiError::new(ErrorCode::FhirTooLarge, reason)));
         }
         if read < PIECE_BYTES {
             return Ok(RequestBody::new(Bytes::from(held), shares));

@@ -15,6 +15,10 @@ pub const HEAD_BYTES_MAX: usize = 64 * 1024;
 pub const BODY_PAUSE_MS_MAX: u64 = 30_000;
 /// Bytes of request bodies held in memory at once, over all requests.
 pub const BODY_BYTES_IN_FLIGHT_MAX: usize = 512 * 1024 * 1024;
+/// Factor by which a gzip body may expand.
+pub const GZIP_RATIO_MAX: usize = 200;
+/// Bytes to which any gzip body may expand.
+pub const GZIP_ALLOWANCE_BYTES: usize = 4 * 1024 * 1024;
 /// Bytes kept of a body that is larger than the limit; the rest is never read.
 pub const REFUSED_PREFIX_BYTES_MAX: usize = 64 * 1024;
 /// Bytes of an answer that is written in XML, for people or packed.

@@ -263,19 +263,25 @@ async fn receive_plain(
     Ok(RequestBody { bytes: held.freeze(), _budget: budget })
 }
 
-/// Reads a body of a path where a larger one is only refused.
+/// Reads a body of a path where a larger one is only refused, as is JSON that would exceed its
+/// memory budget when parsed.
 pub(crate) async fn receive_small(
     app: &Arc<App>,
     headers: &HeaderMap,
     body: Body,
 ) -> Result<RequestBody, ApiError> {
     let bytes_max = app.gateway.limits.body_bytes_max;
-    receive(app, headers, body, bytes_max).await.map_err(|refused| match refused {
+    let received = receive(app, headers, body, bytes_max).await;
+    let received = received.map_err(|refused| match refused {
         BodyError::TooLarge(_) => {
             ApiError::new(ErrorCode::FhirTooLarge, "the body is larger than the limit")
         }
         BodyError::Failed(error) => error,
-    })
+    })?;
+    if matches!(received.bytes.trim_ascii_start().first(), Some(b'{' | b'[')) {
+        schema_budget::json::check(&received.bytes).map_err(schema_fhir::FhirError::from)?;
+    }
+    Ok(received)
 }
 
 /// An instant among the query parameters: RFC 3339, or a date.

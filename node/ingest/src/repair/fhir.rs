@@ -29,6 +29,7 @@ pub(super) fn suggest(
     entrance: &RequestTarget,
     zone: Option<SourceZone>,
 ) -> Option<Repair> {
+    schema_budget::json::check(raw).ok()?;
     let mut fixes: Vec<Fix> = Vec::new();
     let mut bytes = raw.to_vec();
     while serde_json::from_slice::<Value>(&bytes).is_err() {
@@ -263,7 +264,7 @@ pub(super) fn apply(raw: &[u8], edit: &Edit) -> Result<Vec<u8>, String> {
         return Ok([&raw[..begin], becomes.as_bytes(), &raw[end..]].concat());
     }
     let no_json = "the body is no JSON: only its whole text can be changed";
-    let whole: Value = serde_json::from_slice(raw).map_err(|_| no_json.to_owned())?;
+    let whole = schema_budget::json::parse(raw).map_err(|_| no_json.to_owned())?;
     let mut changed = whole.clone();
     set(&mut changed, edit)?;
     let literal = edit.becomes.as_str().and_then(|text| serde_json::from_str(text).ok());

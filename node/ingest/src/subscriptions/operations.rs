@@ -91,7 +91,8 @@ async fn parameters(
     let received = receive_small(app, &asked.headers, body).await?;
     if !received.bytes.is_empty() {
         let wrong = || ApiError::new(ErrorCode::FhirStructure, "the body is no Parameters");
-        let posted: Value = serde_json::from_slice(&received.bytes).map_err(|_| wrong())?;
+        let posted: Value =
+            schema_budget::json::parse_unchecked(&received.bytes).map_err(|_| wrong())?;
         if posted.get("resourceType").and_then(Value::as_str) != Some("Parameters") {
             return Err(wrong());
         }

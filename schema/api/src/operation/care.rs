@@ -91,7 +91,7 @@ pub(super) const PATIENTS: &[Operation] = &[
         "/api/v1/patients/{id}/waiting",
         "listWaiting",
         "Lists quarantined messages about a patient, and why they were refused.",
-        &[],
+        &[AFTER],
     ),
     get::<OriginalMessage>(
         "/api/v1/patients/{id}/messages/{digest}",

@@ -48,7 +48,7 @@ fn labels(codings: &[Value]) -> Vec<String> {
         SENSITIVITY => !text(coding, "code").is_empty(),
         _ => false,
     };
-    let codes = codings.iter().filter(is_meant).take(NAMES_MAX);
+    let codes = codings.iter().filter(is_meant);
     let mut labels: Vec<String> = codes.map(|coding| text(coding, "code").to_owned()).collect();
     labels.sort_unstable();
     labels.dedup();

@@ -51,11 +51,18 @@ pub(super) fn apply(resource: &Value, patch: &Value) -> Result<Value, PatchError
     })
 }
 
-/// How many values there are in one.
+/// The size of a value in units of one value; text counts by the memory that it needs.
 fn size(value: &Value) -> usize {
-    let members = value.as_object().into_iter().flat_map(|object| object.values());
-    let entries = value.as_array().into_iter().flatten();
-    1 + members.chain(entries).map(size).sum::<usize>()
+    let text = |text: &str| text.len() / size_of::<Value>();
+    match value {
+        Value::Object(members) => {
+            3 + members.iter().map(|(name, value)| text(name) + size(value)).sum::<usize>()
+        }
+        Value::Array(entries) => 1 + entries.iter().map(size).sum::<usize>(),
+        Value::String(content) => 1 + text(content),
+        Value::Number(number) => 1 + text(number.as_str()),
+        Value::Null | Value::Bool(_) => 1,
+    }
 }
 
 /// The names of a JSON Pointer, RFC 6901.
@@ -178,6 +185,10 @@ mod tests {
     fn copies_that_double_each_time_end() {
         let copy = json!({ "op": "copy", "from": "/a", "path": "/a/b/-" });
         let many = Value::Array(vec![copy; 40]);
+        assert_eq!(patched(many).unwrap_err(), PatchFault::TooCostly);
+        let long = json!({ "op": "add", "path": "/t", "value": "x".repeat(100_000) });
+        let copy = json!({ "op": "copy", "from": "/t", "path": "/a/b/-" });
+        let many = Value::Array([vec![long], vec![copy; 1_000]].concat());
         assert_eq!(patched(many).unwrap_err(), PatchFault::TooCostly);
         let deep = json!({ "op": "copy", "from": "/a", "path": "/a/x" });
         let many = Value::Array(vec![deep; 200]);

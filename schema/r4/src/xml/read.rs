@@ -12,13 +12,18 @@ use crate::definitions::{ElementType, TypeDefinition, TypeKind, type_definition}
 /// Namespaces of attributes that say nothing of the resource.
 const FOR_READERS: [&[u8]; 3] = [b"xmlns", b"xsi", b"xml"];
 
-pub(super) fn document(document: &[u8]) -> Result<Value, XmlError> {
+/// Estimated bytes of a primitive element in the value.
+const PRIMITIVE_BYTES: usize = 144;
+/// Estimated bytes of an element with children or attributes.
+const COMPLEX_BYTES: usize = 560;
+
+pub(super) fn document(document: &[u8], memory_bytes: usize) -> Result<Value, XmlError> {
     let malformed = || XmlError::here(XmlFault::Malformed);
     let text = std::str::from_utf8(document).map_err(|_| malformed())?;
     let text = text.trim_start_matches('\u{feff}');
     let mut reader = NsReader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
-    let mut document = Document { reader, text, depth: 0 };
+    let mut document = Document { reader, text, depth: 0, memory_bytes };
     let Some(root) = document.next()? else { return Err(malformed()) };
     let resource = document.resource(root)?;
     match document.next() {
@@ -31,6 +36,8 @@ struct Document<'a> {
     reader: NsReader<&'a [u8]>,
     text: &'a str,
     depth: usize,
+    /// The memory that the rest of the value may use.
+    memory_bytes: usize,
 }
 
 /// An element that begins.
@@ -169,6 +176,12 @@ impl<'a> Document<'a> {
         let Some(definition) = type_definition(of.name) else { return fault(XmlFault::Unknown) };
         let mut map = Map::new();
         let value = attributes(&begun.start, definition, &mut map)?;
+        let is_plain = definition.kind == TypeKind::Primitive && map.is_empty();
+        let cost = if is_plain { PRIMITIVE_BYTES } else { COMPLEX_BYTES };
+        let Some(rest) = self.memory_bytes.checked_sub(cost) else {
+            return fault(XmlFault::TooLarge);
+        };
+        self.memory_bytes = rest;
         match definition.kind {
             TypeKind::Resource => {
                 let Some(root) = self.next()? else { return fault(XmlFault::Unknown) };
@@ -206,7 +219,7 @@ impl<'a> Document<'a> {
 
 /// The list of this name, which begins when there is none.
 fn list<'m>(map: &'m mut Map<String, Value>, name: &str) -> &'m mut Vec<Value> {
-    let entry = map.entry(name.to_owned()).or_insert_with(|| Value::Array(Vec::new()));
+    let entry = map.entry(name.to_owned()).or_insert_with(|| Value::Array(Vec::with_capacity(1)));
     if !entry.is_array() {
         *entry = Value::Array(Vec::new());
     }

@@ -3,11 +3,12 @@
 use quick_xml::Reader;
 use quick_xml::XmlVersion;
 use quick_xml::events::{BytesStart, Event};
+use schema_budget::{Budget, OverBudget};
 use schema_drafts::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::left::Problem;
-use crate::limits::XML_DEPTH_MAX;
+use crate::limits::{ELEMENT_MEMORY_BYTES, XML_DEPTH_MAX};
 
 /// The root.
 pub(super) const ROOT: &str = "<HealthData";
@@ -35,9 +36,13 @@ impl Element {
     }
 }
 
+/// The start of a record.
+const RECORD: &[u8] = b"<Record";
+
 /// Reads elements as they are asked for.
 pub(super) struct Elements<'a> {
     reader: Reader<&'a [u8]>,
+    budget: Budget,
 }
 
 impl<'a> Elements<'a> {
@@ -48,7 +53,7 @@ impl<'a> Elements<'a> {
         let root = text.find(ROOT).ok_or_else(|| unreadable("there is no element HealthData"))?;
         let mut reader = Reader::from_str(text.get(root..).unwrap_or_default());
         match reader.read_event() {
-            Ok(Event::Start(_)) => Ok(Self { reader }),
+            Ok(Event::Start(_)) => Ok(Self { reader, budget: Budget::for_input(text.len()) }),
             _ => Err(unreadable("HealthData has nothing in it")),
         }
     }
@@ -68,13 +73,13 @@ impl<'a> Elements<'a> {
                     if open.len() >= XML_DEPTH_MAX {
                         return Err(self.broken());
                     }
-                    open.push(element(&start));
+                    open.push(self.element(&start)?);
                     continue;
                 }
-                Event::Empty(start) => element(&start),
+                Event::Empty(start) => self.element(&start)?,
                 Event::End(_) => match open.pop() {
                     Some(element) => element,
-                    None => return Ok(None),
+                    None => return self.end().map(|()| None),
                 },
                 Event::Eof => return Err(self.cut()),
                 Event::Text(_)
@@ -88,6 +93,32 @@ impl<'a> Elements<'a> {
             match open.last_mut() {
                 Some(outer) => outer.children.push(closed),
                 None => return Ok(Some(closed)),
+            }
+        }
+    }
+
+    fn element(&mut self, start: &BytesStart<'_>) -> Result<Element, Problem> {
+        // After a quotation mark that is not closed, the tag runs on into the next records.
+        if start.windows(RECORD.len()).any(|bytes| bytes == RECORD) {
+            return Err(self.broken());
+        }
+        let element = element(start);
+        match self.budget.charge((2 + element.attributes.len()) * ELEMENT_MEMORY_BYTES) {
+            Ok(()) => Ok(element),
+            Err(OverBudget) => {
+                let reason = OverBudget::REASON.to_owned();
+                Err(Problem { code: ErrorCode::FileTooLarge, place: self.place(), reason })
+            }
+        }
+    }
+
+    /// Checks that no element follows the root, as in two exports joined into one file.
+    fn end(&mut self) -> Result<(), Problem> {
+        loop {
+            match self.reader.read_event() {
+                Ok(Event::Eof) => return Ok(()),
+                Ok(Event::Start(_) | Event::Empty(_)) | Err(_) => return Err(self.broken()),
+                Ok(_) => {}
             }
         }
     }

@@ -203,3 +203,20 @@ fn a_broken_export_ends_with_what_is_wrong() {
         assert_eq!(found.len(), if text.is_empty() { 1 } else { 2 });
     }
 }
+
+#[test]
+fn records_that_are_not_read_are_reported_loss_1() {
+    let record = |value: &str| {
+        format!(
+            "<Record type=\"HKQuantityTypeIdentifierBodyMass\" unit=\"kg\" value=\"7{value}\" \
+             startDate=\"2026-01-05 07:5{value}:00 +0100\" endDate=\"2026-01-05 08:00:00 +0100\" \
+             sourceName=\"Scale\"/>\n"
+        )
+    };
+    let export = |records: &str| format!("<HealthData>{records}</HealthData>\n");
+    let unclosed = record("2").replace("Scale\"", "Scale") + &record("3").replacen("\"", "", 1);
+    for text in [export(&record("1")) + &export(&record("2")), export(&(record("1") + &unclosed))] {
+        let parts = read(Format::AppleHealth, text.as_bytes(), Some("4711")).unwrap();
+        assert_eq!((drafts(&parts, "Observation").len(), left(&parts).len()), (1, 1), "{text}");
+    }
+}

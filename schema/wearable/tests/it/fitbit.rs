@@ -30,7 +30,8 @@ fn each_user_has_a_part_with_their_own_rows() {
     let table =
         "Id,ActivityDay,StepTotal\n1,4/12/2016,10\n2,4/12/2016,20\n1,4/13/2016,x\n,4/13/2016,1\n";
     let parts = read(Format::Fitbit, table.as_bytes(), None).unwrap();
-    assert_eq!(parts.len(), 2);
+    assert_eq!(parts.len(), 3);
+    assert_eq!(parts[2].bytes.expose(), b"Id,ActivityDay,StepTotal\n,4/13/2016,1\n");
     let bytes = std::str::from_utf8(parts[1].bytes.expose()).unwrap();
     assert_eq!(bytes, "Id,ActivityDay,StepTotal\n2,4/12/2016,20\n");
     let patient = drafts(&parts[1..], "Patient")[0];
@@ -38,9 +39,21 @@ fn each_user_has_a_part_with_their_own_rows() {
         patient["identifier"],
         json!([{ "system": "urn:medulla:user:watch", "value": "2" }])
     );
-    assert_eq!(left(&parts), ["MED-FILE-007 row 5.Id", "MED-FILE-005 row 4.steptotal"]);
+    assert_eq!(left(&parts), ["MED-FILE-005 row 4.steptotal", "MED-FILE-007 row 5.Id"]);
     let of_one = read(Format::Fitbit, table.as_bytes(), Some("4711")).unwrap_err();
     assert_eq!(of_one.code.as_str(), "MED-FILE-007");
+}
+
+#[test]
+fn a_malformed_row_is_quarantined_and_the_following_rows_are_read_loss_1() {
+    for fault in ["1,4/12/2016,\"10", "1,\"4/12/2016,10", "1,4/12/2016,10,5"] {
+        let table = format!("Id,ActivityDay,StepTotal\n{fault}\n2,4/12/2016,20\n3,4/12/2016,30\n");
+        let parts = read(Format::Fitbit, table.as_bytes(), None).unwrap();
+        assert_eq!(drafts(&parts, "Observation").len(), 2, "{fault}");
+        assert_eq!(left(&parts), ["MED-FILE-005 row 2"]);
+        let kept = format!("Id,ActivityDay,StepTotal\n{fault}\n");
+        assert_eq!(parts[2].bytes.expose(), kept.as_bytes());
+    }
 }
 
 #[test]

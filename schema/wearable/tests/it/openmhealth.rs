@@ -94,3 +94,16 @@ fn nesting_without_end_is_refused() {
     let refused = read(Format::OpenMHealth, deep.as_bytes(), Some("1")).unwrap_err();
     assert_eq!(refused.code.as_str(), "MED-FILE-002");
 }
+
+#[test]
+fn a_skipped_point_among_several_users_is_quarantined_with_its_text_loss_1() {
+    let broken = json!({ "header": { "uuid": "lost" } });
+    let points = [point("1", "ada", 1, 60), broken.clone(), point("2", "eve", 2, 61)];
+    for text in [json!(points), json!({ "body": points })] {
+        let parts = read(Format::OpenMHealth, text.to_string().as_bytes(), None).unwrap();
+        let texts = parts.iter().map(|part| String::from_utf8_lossy(part.bytes.expose()));
+        let texts: Vec<_> = texts.collect();
+        assert_eq!(texts, [&points[0], &points[2], &broken].map(|point| format!("{point}\n")));
+        assert_eq!(parts[2].left.len(), 1);
+    }
+}

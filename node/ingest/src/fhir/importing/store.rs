@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors_runtime::SubmitError;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{MessageDigest, SourceId};
 use serde::{Deserialize, Serialize};
@@ -85,14 +86,7 @@ impl Importer {
                 Ok(_) | Err(_) => {
                     let words = "it is not a resource in JSON";
                     let error = ApiError::new(ErrorCode::FhirSyntax, words);
-                    let source = SourceId::new(format!("fhir:{}", self.caller.principal));
-                    let target = RequestTarget::new("POST", "/fhir").at(&self.base_url);
-                    let place = (&source, &target);
-                    let (gateway, raw) = (&self.app.gateway, (&line.text[..], FHIR_JSON));
-                    let error = keep(gateway, &self.caller, place, raw, error).await;
-                    if error.quarantine.is_none() {
-                        return Err(error);
-                    }
+                    self.quarantine(&line.text, error).await?;
                     counted.refuse((input, line.number), words.to_owned());
                 }
             }
@@ -104,7 +98,7 @@ impl Importer {
                 continue;
             }
             match self.send(&part).await {
-                Ok(answer) => count(input, &part, &answer, counted),
+                Ok(answer) => self.count(input, &part, &answer, counted).await?,
                 Err(error) if !error.concerns_content() => return Err(error),
                 Err(error) if part.len() == 1 => {
                     let line = part.first().map_or(0, |(line, _, _)| line.number);
@@ -121,17 +115,7 @@ impl Importer {
 
     /// One batch; waits while the node is full.
     async fn send(&self, part: &[(Line, String, Option<String>)]) -> Result<Value, ApiError> {
-        let mut raw = br#"{"resourceType":"Bundle","type":"batch","entry":["#.to_vec();
-        for (index, (line, of, id)) in part.iter().enumerate() {
-            let request = match id {
-                Some(id) => json!({ "method": "PUT", "url": format!("{of}/{id}") }),
-                None => json!({ "method": "POST", "url": of }),
-            };
-            raw.extend_from_slice(if index == 0 { b"{\"resource\":" } else { b",{\"resource\":" });
-            raw.extend_from_slice(&line.text);
-            raw.extend_from_slice(format!(",\"request\":{request}}}").as_bytes());
-        }
-        raw.extend_from_slice(b"]}");
+        let raw = batch(part);
         let key = self
             .key
             .as_ref()
@@ -160,29 +144,69 @@ impl Importer {
             }
         };
         let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
-        let body = body.map_err(|_| actors_runtime::SubmitError::OutcomeUnknown)?;
+        let body = body.map_err(|_| SubmitError::OutcomeUnknown)?;
         let answer = serde_json::from_slice(&body);
-        Ok(answer.map_err(|_| actors_runtime::SubmitError::OutcomeUnknown)?)
+        Ok(answer.map_err(|_| SubmitError::OutcomeUnknown)?)
+    }
+
+    /// Puts input into quarantine.
+    async fn quarantine(&self, raw: &[u8], error: ApiError) -> Result<(), ApiError> {
+        let source = SourceId::new(format!("fhir:{}", self.caller.principal));
+        let target = RequestTarget::new("POST", "/fhir").at(&self.base_url);
+        let (gateway, raw) = (&self.app.gateway, (raw, FHIR_JSON));
+        let error = keep(gateway, &self.caller, (&source, &target), raw, error).await;
+        if error.quarantine.is_none() { Err(error) } else { Ok(()) }
+    }
+
+    /// Counts the responses to a batch. A line is stored or quarantined, or the import fails at its
+    /// batch (LOSS-1).
+    async fn count(
+        &self,
+        input: usize,
+        part: &[(Line, String, Option<String>)],
+        answer: &Value,
+        counted: &mut Counted,
+    ) -> Result<(), ApiError> {
+        for (index, entry) in part.iter().enumerate() {
+            let (line, of, _) = entry;
+            let response = &answer["entry"][index]["response"];
+            let status = response["status"].as_str().unwrap_or_default();
+            if status.starts_with('2') {
+                *counted.types.entry(of.clone()).or_default() += 1;
+                continue;
+            }
+            let issue = &response["outcome"]["issue"][0];
+            let words = issue["diagnostics"].as_str().or_else(|| issue["details"]["text"].as_str());
+            let words = words.unwrap_or(status);
+            let code = words.split([' ', ':']).next().and_then(ErrorCode::from_text);
+            let Some(code) = code else { return Err(SubmitError::OutcomeUnknown.into()) };
+            let error = ApiError::new(code, format!("line {}: {words}", line.number));
+            if error.status >= 500 || error.status == 429 {
+                return Err(error);
+            }
+            if !error.concerns_content() && code != ErrorCode::AccessDenied {
+                // The batch quarantines only entries whose content is wrong.
+                let error = ApiError::new(ErrorCode::FhirBundle, words);
+                self.quarantine(&batch(std::slice::from_ref(entry)), error).await?;
+            }
+            counted.refuse((input, line.number), words.to_owned());
+        }
+        Ok(())
     }
 }
 
-/// Counts the answers to a batch.
-fn count(
-    input: usize,
-    part: &[(Line, String, Option<String>)],
-    answer: &Value,
-    counted: &mut Counted,
-) {
-    let entries = answer["entry"].as_array().map_or(&[][..], Vec::as_slice);
-    for ((line, of, _), entry) in part.iter().zip(entries) {
-        let response = &entry["response"];
-        let status = response["status"].as_str().unwrap_or_default();
-        if status.starts_with('2') {
-            *counted.types.entry(of.clone()).or_default() += 1;
-            continue;
-        }
-        let issue = &response["outcome"]["issue"][0];
-        let words = issue["diagnostics"].as_str().or_else(|| issue["details"]["text"].as_str());
-        counted.refuse((input, line.number), words.unwrap_or(status).to_owned());
+/// The batch Bundle of some lines.
+fn batch(part: &[(Line, String, Option<String>)]) -> Vec<u8> {
+    let mut raw = br#"{"resourceType":"Bundle","type":"batch","entry":["#.to_vec();
+    for (index, (line, of, id)) in part.iter().enumerate() {
+        let request = match id {
+            Some(id) => json!({ "method": "PUT", "url": format!("{of}/{id}") }),
+            None => json!({ "method": "POST", "url": of }),
+        };
+        raw.extend_from_slice(if index == 0 { b"{\"resource\":" } else { b",{\"resource\":" });
+        raw.extend_from_slice(&line.text);
+        raw.extend_from_slice(format!(",\"request\":{request}}}").as_bytes());
     }
+    raw.extend_from_slice(b"]}");
+    raw
 }
