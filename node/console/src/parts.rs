@@ -148,6 +148,11 @@ pub(crate) fn failed(what: &str, trouble: &ApiFailure) -> Markup {
     }
 }
 
+/// The note under a list of which only the first `shown` items are displayed.
+pub(crate) fn shortened(shown: usize, total: usize) -> Markup {
+    html! { @if total > shown { footer { "Showing " (shown) " of " (total) "." } } }
+}
+
 /// A section with a title; `more` stands at its right.
 pub(crate) fn panel(title: &str, more: Markup, body: Markup) -> Markup {
     html! { section.panel { header { h2 { (title) } (more) } (body) } }

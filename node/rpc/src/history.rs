@@ -94,8 +94,12 @@ pub(crate) async fn page(
     let mut waiting = vec![patient.clone()];
     let mut seen = Vec::new();
     while let Some(entity) = waiting.pop() {
-        if seen.contains(&entity) || seen.len() >= JOINED_RECORDS_MAX {
+        if seen.contains(&entity) {
             continue;
+        }
+        if seen.len() >= JOINED_RECORDS_MAX {
+            let code = schema_types::error_code::ErrorCode::EntityLimit;
+            return Err(Failure::new(code, "too many records are merged into this patient"));
         }
         // An empty interval: the entity only authorises and audits the access.
         let read = Read::Timeline { from: Timestamp::MAX, to: Timestamp::MAX };

@@ -31,8 +31,8 @@ pub const FOLLOW_INTERVAL_MS: u64 = 50;
 pub const KNOWN_KEYS_MAX: usize = 65_536;
 /// Items of one page of a timeline.
 pub const TIMELINE_ITEMS_MAX: usize = 1_000;
-/// Records retired into a patient that its timeline includes.
-pub const JOINED_RECORDS_MAX: usize = 32;
+/// Records of one patient that a timeline reads, as over HTTP; with more it is an error.
+pub const JOINED_RECORDS_MAX: usize = node_ingest::http::limits::JOINED_RECORDS_MAX;
 /// Patients of one page of alerts.
 pub const ALERT_PATIENTS_MAX: usize = 1_000;
 /// Patients of one page of alerts when the caller names no number.

@@ -111,9 +111,13 @@ async fn try_sweep(node: &Arc<Node>) -> bool {
         }
         let Ok(page) = snapshot.range(current.clone()).await else { return false };
         for (key, value) in &page.items {
-            let Ok(content) = blob::unpack(&*snapshot, value).await else {
-                tracing::error!("outbox row is damaged");
-                continue;
+            let content = match blob::unpack(&*snapshot, value).await {
+                Ok(content) => content,
+                Err(SubmitError::Damaged { .. }) => {
+                    tracing::error!("outbox row is damaged");
+                    continue;
+                }
+                Err(_) => return false,
             };
             match schema_wire::journal::decode_outbox(&content) {
                 // The owner of the sender's shard delivers.

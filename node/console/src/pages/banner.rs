@@ -6,8 +6,8 @@ use schema_api::view::Identifier;
 use serde_json::Value;
 
 use super::patient::PatientPage;
+use super::record::search_all;
 use crate::address::encoded;
-use crate::api::ApiFailure;
 use crate::parts::{sign, tag};
 use crate::visit::Visit;
 use crate::words;
@@ -21,17 +21,14 @@ pub(super) enum Allergies {
 }
 
 pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
-    let path = format!("/fhir/AllergyIntolerance?patient={}&_count=50", encoded(patient));
-    let found: Result<Value, ApiFailure> = visit.api.get(&path).await;
-    let Ok(found) = found else { return Allergies::Unavailable };
-    let entries = found.get("entry").and_then(Value::as_array).cloned().unwrap_or_default();
+    let path = format!("/fhir/AllergyIntolerance?patient={}", encoded(patient));
+    let Ok(resources) = search_all(&visit.api, &path).await else { return Allergies::Unavailable };
     let text = |resource: &Value, place: &str| {
         resource.pointer(place).and_then(Value::as_str).map(str::to_owned)
     };
     let mut known = Vec::new();
     let mut says_none = false;
-    for entry in &entries {
-        let Some(resource) = entry.get("resource") else { continue };
+    for resource in &resources {
         let status = text(resource, "/clinicalStatus/coding/0/code").unwrap_or_default();
         let doubt = text(resource, "/verificationStatus/coding/0/code").unwrap_or_default();
         if matches!(status.as_str(), "inactive" | "resolved")
@@ -81,7 +78,25 @@ impl PatientPage<'_> {
     fn flags(&self) -> impl Iterator<Item = &str> {
         let flags = self.view.records.get("Flag").into_iter().flat_map(|records| &records.items);
         let active = flags.filter(|flag| flag.status == "active");
-        active.filter_map(|flag| flag.display.as_deref()).take(FLAGS_MAX)
+        active.filter_map(|flag| flag.display.as_deref())
+    }
+
+    /// The flags, and the parts of the chart that are missing.
+    fn notices(&self) -> Markup {
+        html! {
+            @for flag in self.flags().take(FLAGS_MAX) { span.tag { bdi { (flag) } } }
+            @let more: Vec<&str> = self.flags().skip(FLAGS_MAX).collect();
+            @if !more.is_empty() {
+                span."tag warn" title=(more.join("; ")) {
+                    (words::count(more.len(), "more flag", "more flags"))
+                }
+            }
+            @if !self.beside.unavailable.is_empty() {
+                span."tag warn" {
+                    (sign("warn")) "Not shown: " (self.beside.unavailable.join(", "))
+                }
+            }
+        }
     }
 
     pub(super) fn banner(&self, allergies: &Allergies) -> Markup {
@@ -126,7 +141,7 @@ impl PatientPage<'_> {
                             div { dt { "Consultant" } dd { bdi { (name) } } }
                         }
                     }
-                    @for flag in self.flags() { span.tag { bdi { (flag) } } }
+                    (self.notices())
                     @if person.deceased {
                         span."tag full" {
                             "Died"

@@ -48,6 +48,18 @@ fn history_path(base: &str, from: DateTime<Utc>, to: DateTime<Utc>) -> String {
     format!("{base}/timeline?of=chart&from={from}&to={to}&limit={HISTORY_ITEMS_MAX}")
 }
 
+/// The names of the lists that could not be read to their end.
+fn incomplete(
+    waiting: &Result<QuarantineList, ApiFailure>,
+    history: &Result<Timeline, ApiFailure>,
+) -> impl Iterator<Item = &'static str> + use<> {
+    let has_more =
+        waiting.as_ref().map_or_else(|error| !error.is_denied(), |list| list.next.is_some());
+    let is_cut = history.as_ref().is_ok_and(|history| history.next.is_some());
+    let history = is_cut.then_some("part of the history (choose a shorter time)");
+    has_more.then_some("quarantined messages").into_iter().chain(history)
+}
+
 pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let moment = moment(visit);
     let at = moment.map(stamp);
@@ -72,7 +84,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let explained = format!("{base}/explain?model=news2&{then}");
     let trail = format!("/api/v1/audit/patients/{}?limit=20", encoded(&view.patient));
     let waiting = format!("{base}/waiting");
-    let (history, explained, trail, beside, waiting, bedside) = tokio::join!(
+    let (history, explained, trail, mut beside, waiting, bedside) = tokio::join!(
         visit.api.get::<Timeline>(&history),
         visit.api.get::<Explanations>(&explained),
         visit.api.get::<PatientTrail>(&trail),
@@ -80,6 +92,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
         visit.api.get::<QuarantineList>(&waiting),
         Box::pin(Bedside::of(visit, &view, moment)),
     );
+    beside.unavailable.extend(incomplete(&waiting, &history));
     let waiting = waiting.map(|found| found.items).unwrap_or_default();
     let all = history.as_ref().map_or_else(|_| Vec::new(), |history| history.items.clone());
     let (items, came_later) = known_at(all, moment.filter(|_| !is_hindsight));

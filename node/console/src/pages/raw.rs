@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use serde_json::Value;
 
+use crate::parts::shortened;
+
 /// Lines of a message that a page shows.
 const LINES_MAX: usize = 500;
 /// Segments of HL7 v2 that say who somebody is, with the fields that do not.
@@ -106,12 +108,13 @@ impl Raw<'_> {
 
     pub(crate) fn shown(&self) -> Markup {
         if !self.is_json() {
-            return self.segments();
+            return html! { (self.segments()) (shortened(LINES_MAX, self.lines().count())) };
         }
-        let Ok(value) = serde_json::from_str::<Value>(self.text) else {
+        let Ok(value) = schema_budget::json::parse(self.text.as_bytes()) else {
             return html! {
                 @if self.is_open {
                     ol.raw { @for line in self.lines().take(LINES_MAX) { li { (line) } } }
+                    (shortened(LINES_MAX, self.lines().count()))
                 } @else {
                     div."pad soft" {
                         "It is no complete JSON, so that patient data in it cannot be told apart."
@@ -122,7 +125,11 @@ impl Raw<'_> {
         let mut lines = Lines { raw: self, shown: Vec::new() };
         let root = value.get("resourceType").and_then(Value::as_str).unwrap_or_default();
         lines.add((&value, root), ("", ""), 0);
-        html! { ol."raw json" { @for line in lines.shown { (line) } } }
+        let is_cut = lines.shown.len() >= LINES_MAX;
+        html! {
+            ol."raw json" { @for line in lines.shown { (line) } }
+            @if is_cut { footer { "Showing the first " (LINES_MAX) " lines." } }
+        }
     }
 
     fn segments(&self) -> Markup {

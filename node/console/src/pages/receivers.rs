@@ -7,7 +7,7 @@ use schema_api::receiver::{MessageRefusal, Receiver, ReceiverList, RefusedMessag
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{blank, outcome, panel, part, scroll, tag};
+use crate::parts::{blank, outcome, panel, part, scroll, shortened, tag};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
@@ -44,7 +44,11 @@ fn table(visit: &Visit, receivers: &[Receiver]) -> Markup {
             tbody { @for one in sorted.iter().take(RICH_ROWS_MAX) { (row(visit, one)) } }
         }
     };
-    panel(title, html! { span.dim { "HL7 v2" } }, scroll("Receivers", body))
+    panel(
+        title,
+        html! { span.dim { "HL7 v2" } },
+        html! { (scroll("Receivers", body)) (shortened(RICH_ROWS_MAX, sorted.len())) },
+    )
 }
 
 fn row(visit: &Visit, one: &Receiver) -> Markup {

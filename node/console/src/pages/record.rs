@@ -22,8 +22,8 @@ use crate::words::{self, instant};
 
 /// Devices of one patient that are asked how they are.
 const DEVICES_MAX: usize = 8;
-/// Resources of one kind that are read for a page.
-const READ_MAX: usize = 50;
+/// Resources of one kind that are read at once.
+const READ_MAX: usize = 200;
 /// Battery charge below which somebody should look, percent.
 const BATTERY_LOW: u8 = 20;
 /// Codes of pregnancy: SNOMED CT, and ICD-10 Z33 to Z35 as they are written most.
@@ -33,6 +33,8 @@ const DOCUMENTS: [&str; 3] = ["DocumentReference", "DiagnosticReport", "Composit
 
 /// What resources say that the view does not.
 pub(super) struct RecordExtras {
+    /// The parts of the chart that could not be read in full.
+    pub(super) unavailable: Vec<&'static str>,
     pub(super) allergies: Allergies,
     pub(super) is_pregnant: bool,
     /// Who is responsible for the open stay.
@@ -42,10 +44,20 @@ pub(super) struct RecordExtras {
     pub(super) images: Vec<ImageStudy>,
 }
 
-async fn resources(api: &Api, path: &str) -> Vec<Value> {
-    let found: Value = api.get(path).await.unwrap_or_default();
-    let entries = found.get("entry").and_then(Value::as_array).cloned().unwrap_or_default();
-    entries.into_iter().filter_map(|mut entry| Some(entry.get_mut("resource")?.take())).collect()
+/// Every match of a FHIR search, over all its pages; `path` has a query.
+pub(super) async fn search_all(api: &Api, path: &str) -> Result<Vec<Value>, ApiFailure> {
+    let (mut all, mut after) = (Vec::new(), String::new());
+    loop {
+        let mut page: Value = api.get(&format!("{path}&_count={READ_MAX}{after}")).await?;
+        let entries = page.get_mut("entry").and_then(Value::as_array_mut).into_iter().flatten();
+        all.extend(entries.filter_map(|entry| Some(entry.get_mut("resource")?.take())));
+        let mut links = page["link"].as_array().into_iter().flatten();
+        let next = links.find(|link| link["relation"] == "next");
+        match next.and_then(|link| link["url"].as_str()?.rsplit_once("_after=")) {
+            Some((_, token)) => after = format!("&_after={token}"),
+            None => return Ok(all),
+        }
+    }
 }
 
 fn text(value: &Value, place: &str) -> Option<String> {
@@ -57,12 +69,9 @@ impl RecordExtras {
     pub(super) async fn of(visit: &Visit, view: &PatientView) -> Self {
         let (api, patient) = (&visit.api, encoded(&view.patient));
         let has = |kind: &str| view.records.contains_key(kind);
-        let search = |kind: &str, rest: &str| {
-            format!("/fhir/{kind}?patient={patient}&_count={READ_MAX}{rest}")
-        };
         let wanted = async |kind: &str, rest: &str| match has(kind) {
-            true => resources(api, &search(kind, rest)).await,
-            false => Vec::new(),
+            true => search_all(api, &format!("/fhir/{kind}?patient={patient}{rest}")).await,
+            false => Ok(Vec::new()),
         };
         let pregnancy = format!("&code={PREGNANCY}");
         let (allergies, conditions, stays, consents, images, devices) = tokio::join!(
@@ -73,8 +82,18 @@ impl RecordExtras {
             wanted("ImagingStudy", ""),
             devices(api, view),
         );
+        let mut unavailable = Vec::new();
+        let mut read = |what, found: Result<Vec<Value>, ApiFailure>| {
+            unavailable
+                .extend(found.as_ref().is_err_and(|error| !error.is_denied()).then_some(what));
+            found.unwrap_or_default()
+        };
+        let (conditions, stays) = (read("pregnancy", conditions), read("consultant", stays));
+        let (consents, images) = (read("consents", consents), read("images", images));
+        unavailable.extend((devices.len() < view.devices.len()).then_some("some devices"));
         let consents = consents.iter().filter_map(consent);
         Self {
+            unavailable,
             allergies,
             is_pregnant: conditions.iter().any(is_going_on),
             consultant: stays.iter().find_map(consultant),

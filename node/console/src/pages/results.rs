@@ -8,7 +8,7 @@ use serde_json::Number;
 
 use super::patient::{PatientPage, VITAL};
 use crate::limits::ROWS_MAX;
-use crate::parts::{blank, panel, scroll, small_sign, tabs};
+use crate::parts::{blank, panel, scroll, shortened, small_sign, tabs};
 use crate::words::{self, instant, span};
 
 impl PatientPage<'_> {
@@ -21,11 +21,14 @@ impl PatientPage<'_> {
         ]);
         let is_result = |measure: &str| !VITAL.contains(&measure);
         let title = "Laboratory and measures";
+        let mut note = html! {};
         let table = if is_listed {
             let all = self.items.iter().rev().filter(|item| {
                 item.kind == "observation" && item.measure.as_deref().is_none_or(is_result)
             });
-            let all: Vec<&TimelineItem> = all.take(ROWS_MAX).collect();
+            let mut all: Vec<&TimelineItem> = all.collect();
+            note = shortened(ROWS_MAX, all.len());
+            all.truncate(ROWS_MAX);
             (!all.is_empty()).then(|| self.by_time(&all))
         } else {
             let newest = self.view.latest.iter().filter(|value| is_result(&value.measure));
@@ -36,7 +39,7 @@ impl PatientPage<'_> {
             Some(table) => scroll("Laboratory results", table),
             None => blank("info", "No results", "None has come."),
         };
-        panel(title, choices, html! { (self.not_arrived(waiting)) (body) })
+        panel(title, choices, html! { (self.not_arrived(waiting)) (body) (note) })
     }
 
     /// A result that is missing is seen before those that came.
@@ -196,6 +199,7 @@ impl PatientPage<'_> {
                 blank("history", "Nothing in this time", more),
             );
         }
+        let note = shortened(ROWS_MAX, shown.len());
         let table = html! {
             table {
                 thead { tr {
@@ -219,7 +223,7 @@ impl PatientPage<'_> {
                 }
             }
         };
-        panel("What happened", tabs(&choices), scroll("What happened", table))
+        panel("What happened", tabs(&choices), html! { (scroll("What happened", table)) (note) })
     }
 }
 

@@ -10,7 +10,7 @@ use schema_api::source::{Arrivals, Source, SourceList};
 use super::{source, traffic};
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{blank, failed, outcome, panel, part, scroll, tag};
+use crate::parts::{blank, failed, outcome, panel, part, scroll, shortened, tag};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
@@ -285,6 +285,7 @@ fn quarantine(visit: &Visit, list: &QuarantineList) -> Markup {
         number,
         html! {
             (scroll("Reasons of refusal", body))
+            (shortened(crate::limits::ROWS_MAX, reasons.len()))
             footer {
                 "Nothing refused is lost. It stays here until somebody sends it on or discards it."
             }
@@ -301,6 +302,7 @@ fn ended(visit: &Visit, list: &QuarantineList) -> Markup {
         let more = "What was taken later or discarded is listed here.";
         return panel("Quarantine", tabs(true), blank("ok", "Nothing ended yet", more));
     }
+    let note = shortened(crate::limits::ROWS_MAX, items.len());
     let body = html! {
         table {
             thead { tr {
@@ -323,7 +325,7 @@ fn ended(visit: &Visit, list: &QuarantineList) -> Markup {
             } }
         }
     };
-    panel("Quarantine", tabs(true), scroll("What ended", body))
+    panel("Quarantine", tabs(true), html! { (scroll("What ended", body)) (note) })
 }
 
 fn authorities(known: &SourceList) -> Markup {
@@ -340,6 +342,7 @@ fn authorities(known: &SourceList) -> Markup {
                         }
                     }
                 } }
+                (shortened(crate::limits::ROWS_MAX, known.authorities.len()))
             }))
         }
     }

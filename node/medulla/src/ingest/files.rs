@@ -21,6 +21,16 @@ const HL7_CHUNK_BYTES: usize = 2 * 1024 * 1024;
 /// Bytes of one message, resource or line: more than a node takes, so that it can say so.
 const MESSAGE_BYTES_MAX: usize = 65 * 1024 * 1024;
 
+/// A file that is sent in one request. A longer one fails: its start alone could be accepted.
+fn read_whole(input: &mut dyn Read) -> std::io::Result<Vec<u8>> {
+    let mut whole = Vec::new();
+    input.take(u64::try_from(MESSAGE_BYTES_MAX + 1).unwrap_or(u64::MAX)).read_to_end(&mut whole)?;
+    match whole.len() > MESSAGE_BYTES_MAX {
+        true => Err(std::io::ErrorKind::FileTooLarge.into()),
+        false => Ok(whole),
+    }
+}
+
 /// A file of a folder or archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Source {
@@ -172,9 +182,8 @@ impl Reader<'_> {
             return self.fail(name, &error);
         }
         if self.format != Format::Hl7 && wide::is_json(&head) {
-            let mut whole =
-                head.chain(input.take(u64::try_from(MESSAGE_BYTES_MAX).unwrap_or(u64::MAX)));
-            return match wide::narrow(&mut whole) {
+            let whole = read_whole(&mut head.chain(input));
+            return match whole.and_then(|whole| wide::narrow(&mut whole.as_slice())) {
                 Ok(narrow) => self.document(name, plain, &mut narrow.as_slice()),
                 Err(error) => self.fail(name, &error),
             };
@@ -194,10 +203,7 @@ impl Reader<'_> {
             Kind::Hl7 => self.hl7(&source, &mut input),
             Kind::Foreign(Foreign::AppleHealth) => Ok(self.export(&source, kind, &mut input)),
             Kind::Xml | Kind::Foreign(_) => {
-                let mut whole = Vec::new();
-                let bytes_max = u64::try_from(MESSAGE_BYTES_MAX).unwrap_or(u64::MAX);
-                let read = input.take(bytes_max).read_to_end(&mut whole);
-                read.map(|_| self.sink.whole(&source, kind, whole))
+                read_whole(&mut input).map(|whole| self.sink.whole(&source, kind, whole))
             }
             Kind::Json | Kind::Lines => self.documents(&source, &mut BufReader::new(input)),
         };
