@@ -14,6 +14,7 @@ mod fuzz_targets;
 mod golden_bytes;
 mod imports;
 mod invariants;
+mod limits;
 mod links;
 mod members;
 mod module_docs;
@@ -78,6 +79,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("regulation", regulation::check),
     ("contracts", contracts::check),
     ("walks", walks::check),
+    ("limits", limits::check),
     ("links", links::check),
 ];
 

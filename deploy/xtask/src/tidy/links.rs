@@ -31,7 +31,9 @@ fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// What the links of a line lead to, other sites left out.
 fn targets(line: &str) -> impl Iterator<Item = &str> {
     let ends = line.split("](").skip(1).filter_map(|rest| rest.split_once(')'));
-    ends.map(|(target, _)| target).filter(|target| !target.contains("://") && *target != "...")
+    // A link may have a title after its target.
+    let ends = ends.map(|(link, _)| link.split_once(" \"").map_or(link, |(target, _)| target));
+    ends.filter(|target| !target.contains("://") && *target != "...")
 }
 
 fn leads(repository: &Repository, from: &str, target: &str) -> bool {

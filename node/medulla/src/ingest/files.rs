@@ -22,11 +22,11 @@ const HL7_CHUNK_BYTES: usize = 2 * 1024 * 1024;
 const MESSAGE_BYTES_MAX: usize = 65 * 1024 * 1024;
 
 /// A file that is sent in one request. A longer one fails: its start alone could be accepted.
-fn read_whole(input: &mut dyn Read) -> std::io::Result<Vec<u8>> {
+fn read_whole(input: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut whole = Vec::new();
     input.take(u64::try_from(MESSAGE_BYTES_MAX + 1).unwrap_or(u64::MAX)).read_to_end(&mut whole)?;
     match whole.len() > MESSAGE_BYTES_MAX {
-        true => Err(std::io::ErrorKind::FileTooLarge.into()),
+        true => Err(io::ErrorKind::FileTooLarge.into()),
         false => Ok(whole),
     }
 }
