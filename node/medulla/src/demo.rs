@@ -22,6 +22,7 @@ use chrono::DateTime;
 use generator::{Generated, Plan};
 use hyper::Method;
 use limits::{HOURS_MAX, KILL_AFTER_MS, NODES_MAX, PATIENT_HOURS_MAX, PATIENTS_MAX};
+use node_app::imaging::ImagingConfig;
 use node_app::lake::LakeConfig;
 use node_app::{Node, NodeConfig, NodeError, assemble};
 use node_env::Clock;
@@ -206,6 +207,7 @@ async fn start(data: &Path, serves: bool) -> Result<Node, Failure> {
         (config.mllp, config.http) = (Some(mllp.to_owned()), Some(http.to_owned()));
         config.root_key = Some(root_key.clone());
         config.lake = Some(LakeConfig::default());
+        config.imaging = Some(ImagingConfig::default());
         config
     };
     if serves {

@@ -51,6 +51,8 @@ fn spawn(data: &Path, name: &str, arguments: &[String]) -> Result<Process, Failu
     let log = std::fs::File::create(data.join(format!("{name}.log"))).map_err(failed)?;
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
     command.args(arguments).stdin(Stdio::null());
+    // The nodes of a cluster share one image archive.
+    command.env("MEDULLA_SERVE_IMAGING_FOLDER", data.join("images"));
     command.stdout(log.try_clone().map_err(failed)?).stderr(log);
     Ok(Process(command.spawn().map_err(failed)?))
 }

@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use crate::client::delivery::Fate;
 use crate::client::http::{Question, encoded, with_query};
 use crate::client::mllp::Mllp;
-use crate::client::remote::Api;
+use crate::client::remote::{Api, refusal};
 use crate::commands::typed::read;
 use crate::failure::Failure;
 use crate::screen::{Colour, Screen, Table};
@@ -110,10 +110,21 @@ fn counted<'a>(kinds: impl Iterator<Item = &'a str>) -> String {
     words.collect::<Vec<_>>().join(", ")
 }
 
-async fn leads_back(api: &Api, digest: &str, file: &SourceFile) -> Result<(), Failure> {
+/// The bytes that the node stored for a file. Images are in the image archive, not among the
+/// messages of the patient.
+async fn original(api: &Api, digest: &str, file: &SourceFile) -> Result<Vec<u8>, Failure> {
+    if matches!(file.way, Way::File("dicom")) {
+        let answer = api.http.ask(Question::get(image::wado_path())).await;
+        let answer = answer.map_err(|error| api.unreachable(&error))?;
+        return if answer.status == 200 { Ok(answer.body.to_vec()) } else { Err(refusal(&answer)) };
+    }
     let path = format!("/api/v1/patients/{}/messages/{digest}", encoded(PATIENT));
     let found: OriginalMessage = read(&api.get(path).await?)?;
-    if STANDARD.decode(&found.raw_base64).is_ok_and(|bytes| bytes == file.bytes) {
+    STANDARD.decode(&found.raw_base64).map_err(|error| Failure::failed(error.to_string()))
+}
+
+async fn leads_back(api: &Api, digest: &str, file: &SourceFile) -> Result<(), Failure> {
+    if original(api, digest, file).await? == file.bytes {
         return Ok(());
     }
     Err(Failure::failed(format!("{}: the record has other bytes than were sent", file.source)))

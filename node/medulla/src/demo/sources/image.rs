@@ -12,6 +12,12 @@ const INSTANCE: &str = "2.25.281530144812345678901234567890123457";
 const STUDY: &str = "2.25.281530144812345678901234567890123455";
 const SERIES: &str = "2.25.281530144812345678901234567890123456";
 
+/// The WADO-URI path at which the image archive returns the file.
+pub(super) fn wado_path() -> String {
+    let object = format!("studyUID={STUDY}&seriesUID={SERIES}&objectUID={INSTANCE}");
+    format!("/dicom-web/wado?requestType=WADO&{object}&contentType=application%2Fdicom")
+}
+
 /// A file.
 pub(super) fn image(now: DateTime<Utc>) -> Vec<u8> {
     let mut meta = Elements::default();
