@@ -8,10 +8,12 @@
 //! | `session`, `statements` | what a statement is, and who answers it |
 //! | `node` | questions to the node |
 //! | `catalogue`, `tables`, `adapt` | the catalogue of PostgreSQL, as far as tools look into it |
+//! | `emptiness` | proves that a catalogue query which cannot be planned has no rows |
 //! | `values` | values as text and binary, by type |
 
 mod adapt;
 mod catalogue;
+mod emptiness;
 mod handlers;
 mod node;
 mod session;

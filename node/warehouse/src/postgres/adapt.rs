@@ -8,20 +8,19 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, Array, BinaryOperator, CastKind, Expr, FunctionArg, FunctionArgExpr,
     FunctionArguments, Ident, ObjectName, ObjectNamePart, Query, Select, SelectItem, SetExpr,
-    Statement, Subscript, Value, visit_expressions_mut, visit_relations, visit_relations_mut,
+    Statement, Subscript, Value, visit_expressions_mut, visit_relations_mut,
 };
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 use super::catalogue::Catalogue;
+use super::emptiness;
 use super::tables::{COLUMNS, FUNCTIONS, TYPES};
 
 /// How names begin that are only there to differ.
 const UNLIKE: &str = "__";
-/// Tables in which nothing stands for a lake.
-const EMPTY: &[&str] = &["pg_attrdef", "pg_collation", "pg_description", "pg_range", "pg_enum"];
 /// Functions that make one value of several.
-const MIXING: &[&str] =
+pub(super) const MIXING: &[&str] =
     &["count", "max", "min", "sum", "avg", "string_agg", "array_agg", "bool_or", "bool_and"];
 
 /// An expression from its text.
@@ -103,7 +102,7 @@ fn instead(one: &mut Expr, catalogue: &Catalogue) -> Option<Expr> {
         Expr::AnyOp { left, right, compare_op, .. } => listed(left, right, compare_op, false),
         Expr::AllOp { left, right, compare_op } => listed(left, right, compare_op, true),
         Expr::CompoundFieldAccess { root, access_chain } => element(root, access_chain),
-        Expr::Subquery(query) => single(query),
+        Expr::Subquery(query) => single(query, catalogue),
         _ => None,
     }
 }
@@ -230,14 +229,8 @@ fn element(root: &Expr, chain: &[AccessExpr]) -> Option<Expr> {
 }
 
 /// A question within another gives one value: the engine wants to be told so.
-fn single(query: &mut Query) -> Option<Expr> {
-    let mut is_empty = false;
-    let _all = visit_relations(query, |name: &ObjectName| {
-        let name = name.0.last().and_then(|part| part.as_ident());
-        is_empty |= name.is_some_and(|name| EMPTY.contains(&name.value.as_str()));
-        ControlFlow::<()>::Continue(())
-    });
-    if is_empty {
+fn single(query: &mut Query, catalogue: &Catalogue) -> Option<Expr> {
+    if emptiness::has_empty_table(query, catalogue) {
         return expression("NULL");
     }
     let SetExpr::Select(select) = &mut *query.body else { return None };

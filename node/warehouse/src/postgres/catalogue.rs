@@ -1,7 +1,7 @@
 //! What tools ask about the database itself, answered here: nobody's data are in it, and the lake
 //! need not be asked. The columns of the lake come from the node once, when somebody logs in.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema, TimeUnit};
@@ -14,7 +14,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use serde_json::{Value, json};
 
 use super::statements::SETTINGS;
-use super::tables::{COLUMNS, FUNCTIONS, INFORMATION, TYPES, table, types, with};
+use super::tables::{COLUMNS, FUNCTIONS, INFORMATION, TYPES, UNMODELLED, table, types, with};
 
 /// The question that tells which tables there are for somebody.
 pub(super) const LAKE_COLUMNS: &str = "SELECT table_name, column_name, data_type \
@@ -43,6 +43,8 @@ pub(super) struct Catalogue {
     pub(super) user: String,
     /// Tables of the lake, by name, with their numbers.
     pub(super) tables: BTreeMap<String, i64>,
+    /// The catalogue tables that have no rows.
+    pub(super) empty: BTreeSet<&'static str>,
 }
 
 /// A type of the lake's engine in numbers of PostgreSQL, and as the engine has it.
@@ -82,17 +84,20 @@ impl Catalogue {
         }
         catalog.register_schema("public", Arc::new(public))?;
         let rows = Rows { database, user, tables: &tables };
+        let mut empty: BTreeSet<&str> = UNMODELLED.split_whitespace().collect();
         for (schema, known) in [("pg_catalog", COLUMNS), ("information_schema", INFORMATION)] {
             let provider = MemorySchemaProvider::new();
             for (name, columns) in known {
-                let filled = table(columns, &rows.of(name))?;
+                let content = rows.of(name);
+                empty.extend(content.is_empty().then_some(*name));
+                let filled = table(columns, &content)?;
                 provider.register_table((*name).to_owned(), Arc::new(filled))?;
             }
             catalog.register_schema(schema, Arc::new(provider))?;
         }
         context.register_catalog(database, catalog);
         let tables = tables.into_keys().zip(FIRST_TABLE..).collect();
-        Ok(Self { context, database: database.to_owned(), user: user.to_owned(), tables })
+        Ok(Self { context, database: database.to_owned(), user: user.to_owned(), tables, empty })
     }
 
     /// Tables with their numbers, those of PostgreSQL included.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use futures::{Sink, stream};
+use futures::{Sink, SinkExt as _, stream};
 use node_lake::sql::protocol::Column;
 use pgwire::api::auth::cleartext::CleartextPasswordAuthStartupHandler;
 use pgwire::api::auth::{
@@ -45,12 +45,28 @@ fn refused(error: &Refused) -> PgWireError {
         400 => "42601",
         401 => "28P01",
         403 => "42501",
+        413 => "54000",
+        422 => "0A000",
         429 => "53300",
         503 | 504 => "57014",
         _ => "58000",
     };
     let (severity, code) = ("ERROR".to_owned(), code.to_owned());
     PgWireError::UserError(Box::new(ErrorInfo::new(severity, code, error.message.clone())))
+}
+
+/// Sends the warnings of a result as notices.
+async fn warn<C>(client: &mut C, outcome: &Outcome) -> PgWireResult<()>
+where
+    C: Sink<PgWireBackendMessage> + Unpin + Send,
+    PgWireError: From<C::Error>,
+{
+    let Outcome::Rows(told) = outcome else { return Ok(()) };
+    for message in told.warnings() {
+        let warning = ErrorInfo::new("WARNING".to_owned(), "01000".to_owned(), message);
+        client.send(PgWireBackendMessage::NoticeResponse(warning.into())).await?;
+    }
+    Ok(())
 }
 
 fn response(outcome: Outcome, format: Option<&Format>) -> Response {
@@ -64,10 +80,14 @@ fn response(outcome: Outcome, format: Option<&Format>) -> Response {
 }
 
 fn rows(told: Told, format: Option<&Format>) -> QueryResponse {
-    let Told { columns, rows } = told;
+    let Told { columns, rows, .. } = told;
     let shown = Arc::new(fields(&columns, format));
     let described: (Vec<Column>, Arc<Vec<FieldInfo>>) = (columns, Arc::clone(&shown));
-    let rows = rows.into_iter().map(move |one| Ok(row(&described.0, &described.1, &one)));
+    let rows = rows.into_iter().map(move |one| {
+        let message = "a value is out of range for the binary format of its type".to_owned();
+        row(&described.0, &described.1, &one)
+            .ok_or_else(|| refused(&Refused { status: 422, message }))
+    });
     QueryResponse::new(shown, stream::iter(rows))
 }
 
@@ -106,7 +126,7 @@ impl AuthSource for Connection {
 
 #[async_trait]
 impl SimpleQueryHandler for Connection {
-    async fn do_query<C>(&self, _: &mut C, query: &str) -> PgWireResult<Vec<Response>>
+    async fn do_query<C>(&self, client: &mut C, query: &str) -> PgWireResult<Vec<Response>>
     where
         C: ClientInfo + ClientPortalStore + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
         C::PortalStore: PortalStore,
@@ -119,10 +139,9 @@ impl SimpleQueryHandler for Connection {
                 let prepared = self.0.prepare(statement, &[]).await?;
                 self.0.run(&prepared, &[]).await
             };
-            match answered.await {
-                Ok(outcome) => responses.push(response(outcome, None)),
-                Err(error) => return Err(refused(&error)),
-            }
+            let outcome = answered.await.map_err(|error| refused(&error))?;
+            warn(client, &outcome).await?;
+            responses.push(response(outcome, None));
         }
         Ok(responses)
     }
@@ -177,7 +196,7 @@ impl ExtendedQueryHandler for Connection {
 
     async fn do_query<C>(
         &self,
-        _: &mut C,
+        client: &mut C,
         portal: &Portal<Self::Statement>,
         _: usize,
     ) -> PgWireResult<Response>
@@ -198,6 +217,7 @@ impl ExtendedQueryHandler for Connection {
             })?);
         }
         let outcome = self.0.run(prepared, &literals).await.map_err(|error| refused(&error))?;
+        warn(client, &outcome).await?;
         Ok(response(outcome, Some(&portal.result_column_format)))
     }
 }

@@ -10,6 +10,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use node_lake::sql::protocol::Column;
+use schema_types::error_code::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -28,6 +29,50 @@ pub(super) struct Login {
 pub(super) struct Told {
     pub(super) columns: Vec<Column>,
     pub(super) rows: Vec<Vec<Value>>,
+    #[serde(default)]
+    truncated: bool,
+    is_fresh: Option<bool>,
+    #[serde(default)]
+    groups_left_out: u64,
+    #[serde(default)]
+    incomplete_tables: Vec<String>,
+}
+
+impl Told {
+    /// A result that the listener computed itself.
+    pub(super) fn local(columns: Vec<Column>, rows: Vec<Vec<Value>>) -> Self {
+        Self { columns, rows, ..Self::default() }
+    }
+
+    /// The result, unless it is truncated or lacks acknowledged writes. The protocol has no way to
+    /// mark a result as partial that clients would show, so both are errors (LOSS-1).
+    pub(super) fn complete(self) -> Result<Self, Refused> {
+        if self.truncated {
+            let message = format!(
+                "{}: the result has more than {} rows; add a LIMIT, filter or aggregate",
+                ErrorCode::QueryLimit,
+                self.rows.len()
+            );
+            return Err(Refused { status: 413, message });
+        }
+        if self.is_fresh == Some(false) {
+            let message = format!(
+                "{}: the lake has not caught up with acknowledged writes; retry later",
+                ErrorCode::Inconsistent
+            );
+            return Err(Refused { status: 503, message });
+        }
+        Ok(self)
+    }
+
+    /// The omissions that no retry or other query can avoid.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let tables = self.incomplete_tables.iter();
+        let missing = tables.map(|table| format!("rows are missing from {table}: see lake_error"));
+        let count = self.groups_left_out;
+        let suppressed = (count > 0).then(|| format!("{count} small groups are suppressed"));
+        missing.chain(suppressed).collect()
+    }
 }
 
 /// Why there is none.

@@ -19,6 +19,7 @@ use serde_json::Value;
 
 use super::adapt::{adapt, plain_name, usual_name};
 use super::catalogue::{Catalogue, LAKE_COLUMNS};
+use super::emptiness;
 use super::node::{Login, Node, Refused, Told};
 use super::statements::{Formality, SETTINGS, formality};
 use super::values::type_of_data;
@@ -47,6 +48,9 @@ enum Source {
     Known(Vec<Vec<Value>>),
     /// The catalogue here.
     Catalogue(Box<Statement>),
+    /// A catalogue query that the engine cannot plan, with the reason. It succeeds only if its
+    /// result is provably empty.
+    Unplanned(Box<Statement>, String),
     /// The node.
     Node(Box<Statement>),
 }
@@ -67,6 +71,10 @@ pub(super) enum Outcome {
 
 fn wrong(message: impl Into<String>) -> Refused {
     Refused { status: 400, message: message.into() }
+}
+
+fn unsupported(reason: &str) -> Refused {
+    Refused { status: 422, message: format!("this query is not supported: {reason}") }
 }
 
 impl Session {
@@ -133,9 +141,9 @@ impl Session {
                 Ok(Prepared { source, parameters, columns })
             }
             Err(error) => {
-                tracing::debug!(%error, "a question about the database is answered with no rows");
-                let columns = named(&unread).ok_or_else(|| wrong(error))?;
-                Ok(Prepared { source: Source::Known(Vec::new()), parameters, columns })
+                let columns = named(&unread).ok_or_else(|| unsupported(&error))?;
+                let source = Source::Unplanned(Box::new(parsed), error);
+                Ok(Prepared { source, parameters, columns })
             }
         }
     }
@@ -150,12 +158,20 @@ impl Session {
         let columns = prepared.columns.clone();
         match &prepared.source {
             Source::Formality(asked) => Ok(Outcome::Formality(asked.clone())),
-            Source::Known(rows) => Ok(Outcome::Rows(Told { columns, rows: rows.clone() })),
+            Source::Known(rows) => Ok(Outcome::Rows(Told::local(columns, rows.clone()))),
+            Source::Unplanned(statement, reason) => {
+                let mut statement = (**statement).clone();
+                fill(&mut statement, parameters);
+                if !Box::pin(emptiness::prove(&statement, &open.catalogue)).await {
+                    return Err(unsupported(reason));
+                }
+                Ok(Outcome::Rows(Told::local(columns, Vec::new())))
+            }
             Source::Node(statement) => {
                 let mut statement = (**statement).clone();
                 fill(&mut statement, parameters);
                 let told = self.node.ask(&open.login, &statement.to_string()).await?;
-                Ok(Outcome::Rows(told))
+                Ok(Outcome::Rows(told.complete()?))
             }
             Source::Catalogue(statement) => {
                 let mut statement = (**statement).clone();
@@ -171,7 +187,7 @@ impl Session {
                 for batch in &batches {
                     rows.extend(answer::rows(batch).map_err(|error| failed(&error))?);
                 }
-                Ok(Outcome::Rows(Told { columns, rows }))
+                Ok(Outcome::Rows(Told::local(columns, rows)))
             }
         }
     }

@@ -129,6 +129,13 @@ pub(super) const INFORMATION: &[(&str, &str)] = &[
     ("routines", "specific_schema specific_name routine_schema routine_name routine_type"),
 ];
 
+/// Catalogue tables of objects that a lake never has. Their columns are not modelled.
+pub(super) const UNMODELLED: &str = "pg_auth_members pg_db_role_setting pg_default_acl \
+    pg_foreign_data_wrapper pg_indexes pg_largeobject_metadata pg_partitioned_table pg_policies \
+    pg_rules pg_seclabel pg_sequences pg_shseclabel pg_stat_user_indexes pg_subscription \
+    pg_user_mapping pg_user_mappings check_constraints domains parameters sequences triggers \
+    user_defined_types";
+
 /// Types that a lake has, and those that tools look for: number, name, name in SQL, array, kind.
 pub(super) const TYPES: &[(i64, &str, &str, i64, &str)] = &[
     (16, "bool", "boolean", 1000, "B"),

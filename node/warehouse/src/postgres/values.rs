@@ -47,20 +47,23 @@ pub(super) fn fields(columns: &[Column], format: Option<&Format>) -> Vec<FieldIn
     columns.iter().enumerate().map(field).collect()
 }
 
-/// A row.
-pub(super) fn row(columns: &[Column], fields: &[FieldInfo], row: &[Value]) -> DataRow {
+/// A row; `None` if a value cannot be represented in the requested format.
+pub(super) fn row(columns: &[Column], fields: &[FieldInfo], row: &[Value]) -> Option<DataRow> {
     let mut data = Vec::new();
     for ((column, field), value) in columns.iter().zip(fields).zip(row) {
         let bytes = match field.format() {
             FieldFormat::Text => text(column.holds, value),
             FieldFormat::Binary => binary(column.holds, value),
         };
+        if bytes.is_none() && !value.is_null() {
+            return None;
+        }
         let length = bytes.as_ref().map_or(-1, |bytes| i32::try_from(bytes.len()).unwrap_or(-1));
         data.extend(length.to_be_bytes());
         data.extend(bytes.unwrap_or_default());
     }
     let count = i16::try_from(columns.len()).unwrap_or(i16::MAX);
-    DataRow::new(data.as_slice().into(), count)
+    Some(DataRow::new(data.as_slice().into(), count))
 }
 
 fn text(holds: Holds, value: &Value) -> Option<Vec<u8>> {
@@ -87,7 +90,10 @@ fn binary(holds: Holds, value: &Value) -> Option<Vec<u8>> {
         Holds::Number => value.as_f64()?.to_be_bytes().into(),
         Holds::Truth => vec![u8::from(value.as_bool()?)],
         Holds::Time => {
-            let at = chrono::DateTime::parse_from_rfc3339(told).ok()?.timestamp_micros();
+            // A timestamp without a time zone is in UTC.
+            let parse = chrono::DateTime::parse_from_rfc3339;
+            let zoned = format!("{told}Z");
+            let at = parse(told).or_else(|_| parse(&zoned)).ok()?.timestamp_micros();
             (at - MICROS_TO_2000).to_be_bytes().into()
         }
         Holds::Date => {

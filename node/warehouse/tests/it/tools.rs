@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use node_lake::sql::limits::ANSWER_ROWS_MAX;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
@@ -59,6 +60,7 @@ async fn each_tool_gets_past_its_start() {
         ("metabase", METABASE),
         ("dbeaver", DBEAVER),
         ("grafana", GRAFANA),
+        ("sqlalchemy", SQLALCHEMY),
     ] {
         for (question, expected) in questions {
             let rows = rows(&client, question).await;
@@ -103,6 +105,36 @@ async fn the_database_is_the_purpose_of_use() {
     let error = connect(address, "postgres").await.err().unwrap();
     let told = error.as_db_error().unwrap().message().to_owned();
     assert!(told.contains("the name of the database is the purpose of use"), "{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_result_is_complete_or_an_error_in_both_protocols() {
+    let (_node, address) = server().await;
+    let client = connect(address, "HOPERAT").await.unwrap();
+    let series = |rows: usize| format!("SELECT * FROM generate_series(1, {rows})");
+    assert_eq!(rows(&client, &series(ANSWER_ROWS_MAX)).await.len(), ANSWER_ROWS_MAX);
+    let unsupported = [
+        "SELECT no_such_function(relname) FROM pg_class",
+        "SELECT no_such_column FROM pg_attribute WHERE attnum = 1",
+        "SELECT usename FROM pg_user",
+        "SELECT count(no_such_function(indkey)) FROM pg_index",
+        "SELECT no_such_function(relname) FROM pg_class c LEFT JOIN pg_index ON indrelid = c.oid",
+        "SELECT no_such_function(1) FROM pg_index UNION SELECT 1",
+        "SELECT no_such_function(1)",
+    ];
+    let failing = unsupported.map(|query| (query.to_owned(), "0A000"));
+    for (query, state) in failing.into_iter().chain([(series(ANSWER_ROWS_MAX + 1), "54000")]) {
+        let simple = client.simple_query(&query).await.err();
+        let extended = client.query(&query, &[]).await.err();
+        for error in [simple, extended] {
+            let code = error.as_ref().and_then(|error| Some(error.code()?.code()));
+            assert_eq!(code, Some(state), "{query}");
+        }
+    }
+    // The engine cannot plan this either, but a lake has no domains.
+    let by_kind = "SELECT json_agg(typname) AS names FROM pg_type WHERE typtype = $1 GROUP BY oid";
+    assert!(client.query(by_kind, &[&"d"]).await.unwrap().is_empty());
+    assert!(client.query(by_kind, &[&"b"]).await.is_err());
 }
 
 type Questions = &'static [(&'static str, &'static str)];
@@ -300,6 +332,17 @@ const DBEAVER: Questions = &[
         "observation",
     ),
 ];
+
+/// Reflection of a table, as Superset and pandas do it.
+const SQLALCHEMY: Questions = &[(
+    "SELECT a.attname AS name, (SELECT json_build_object('always', a.attidentity = 'a', \
+     'increment', pg_sequence.seqincrement) FROM pg_catalog.pg_sequence \
+     WHERE a.attidentity != '' AND pg_sequence.seqrelid = CAST(CAST(pg_get_serial_sequence(\
+     CAST(CAST(a.attrelid AS REGCLASS) AS TEXT), a.attname) AS REGCLASS) AS OID)) AS identity \
+     FROM pg_catalog.pg_class c LEFT OUTER JOIN pg_catalog.pg_attribute a ON c.oid = a.attrelid \
+     WHERE c.relname IN ('stay') ORDER BY a.attnum",
+    "encounter_key",
+)];
 
 /// Grafana's editor of questions.
 const GRAFANA: Questions = &[
