@@ -17,6 +17,7 @@ use crate::view::{Timeline, View};
 
 pub(crate) use demographics::apply_patch;
 pub(crate) use scores::Ground;
+pub use stays::encounter_resource;
 pub(crate) use stays::{REWRITABLE, is_rewritable, position_of, stay_of};
 
 /// How often builds with assertions check a state whole.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use actors_core::found::period_class;
 use actors_core::{Effect, Found, FoundValue, IndexEntry, found_by};
+use schema_types::clinical::Observation;
 use schema_types::letters::plain;
 use schema_types::patient::Demographics;
 use schema_types::phi::Phi;
@@ -97,6 +98,18 @@ pub fn rows(person: &Demographics) -> Vec<Found> {
         found.push(row(EVERYBODY, FoundValue::Whole(Phi::new(String::new())), 0));
     }
     found
+}
+
+/// The row that finds an observation by its code.
+#[must_use]
+pub fn by_code(observation: &Observation) -> Found {
+    const BY: u32 = found_by("Observation", "code");
+    Found {
+        by: BY,
+        value: FoundValue::Whole(Phi::new(observation.code.code.trim().to_lowercase())),
+        order: observation.effective_at.unix_micros(),
+        id: observation.id.as_str().to_owned(),
+    }
 }
 
 /// The rows to write and to clear when what is known of a person changes.

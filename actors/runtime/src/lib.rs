@@ -48,7 +48,7 @@ pub use entity::residents::HostedEntity;
 pub use error::SubmitError;
 pub use read::page_view::{Glance, PageView};
 pub use read::usage::Usage;
-pub use read::{habits, older, older_writers, pace, query, reindex, trail};
+pub use read::{habits, older, older_writers, pace, query, reindex, scan, trail};
 pub use rows::owners::{StoredShard, stored_shards};
 pub use rows::{
     Host, alike, blob, calls, entity_ref, found, found_people, live, load, moments, stays,

@@ -8,5 +8,6 @@ pub mod pace;
 pub(crate) mod page_view;
 pub mod query;
 pub mod reindex;
+pub mod scan;
 pub mod trail;
 pub(crate) mod usage;

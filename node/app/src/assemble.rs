@@ -123,11 +123,12 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         let stopped = wait_for_stop(node.stopping.subscribe());
         node.servers.push(tokio::spawn(server.serve(listener, stopped)));
     }
+    status.more_paths.extend(node.write_lake(&environment, &config, &status.reconciliation));
     if let Some(images) = &node.images {
+        status.reconciliation.register(Arc::new(imaging::ImageCheck(Arc::clone(images))));
         let (means, with) = ((&environment, &config), (images, listeners.dicom));
         node.servers.extend(imaging::start(with, means, &node.stopping));
     }
-    status.more_paths.extend(node.write_lake(&environment, &config));
     node.serve((listeners.mllp, listeners.http), status, counters);
     node.look_after_data(&environment, &config);
     look_after_security(&mut node, guard, (&environment, &config));

@@ -3,13 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use node_bucket::Place;
 use node_env::{Disk, DiskError, read_file, replace_file};
 use node_imaging::dimse::{self, Services};
 use node_imaging::objects::{Folder, InBucket, Objects};
+use node_imaging::verify::Difference;
 use node_imaging::{Archive, ArchiveOptions};
+use node_ingest::error::ApiError;
 use node_ingest::foreign::KeepsImages;
 use node_ingest::gateway::Gateway;
+use node_ingest::reconcile::{Check, Findings};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -89,6 +93,30 @@ fn record_location(disk: &dyn Disk, data: &Path, imaging: &ImagingConfig) -> Res
     }
     disk.create_dir(data)?;
     replace_file(disk, data, LOCATION_FILE, location.unwrap_or_default().as_bytes())
+}
+
+/// Reconciles the image archive.
+pub(crate) struct ImageCheck(pub(crate) Arc<Archive>);
+
+impl Check for ImageCheck {
+    fn component(&self) -> &'static str {
+        "images"
+    }
+
+    fn run<'a>(
+        &'a self,
+        repair: bool,
+        findings: &'a Findings,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let mut report = |one: Difference| {
+                let object = format!("{} {}", one.study, one.instance);
+                findings.add((one.kind.as_str(), object.trim_end()), 1, one.is_repaired);
+            };
+            findings.checked(Box::pin(self.0.verify(repair, &mut report)).await?);
+            Ok(())
+        })
+    }
 }
 
 /// Serves DICOM, and tells of studies that grow, until the node stops.

@@ -4,15 +4,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use node_bucket::Place;
+use node_ingest::error::ApiError;
+use node_ingest::gateway::Gateway;
 use node_ingest::http::MorePaths;
+use node_ingest::reconcile::{Check, Findings, Job};
 use node_lake::copy::Copier;
+use node_lake::error::LakeError;
 use node_lake::files::Files;
-use node_lake::harvest::{Freshener, Harvester, Places, freshener};
+use node_lake::harvest::{Freshener, Harvester, Places, Reconciler, freshener};
 use node_lake::limits::HISTORY_HOURS;
 use node_lake::sql::program::{Installed, StartWarehouse};
 use node_lake::sql::warehouse::Warehouse;
 use node_lake::sql::web::paths;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 use crate::assemble::Node;
 use crate::config::NodeConfig;
@@ -69,6 +76,67 @@ impl LakeConfig {
     pub fn place(&self, config: &NodeConfig) -> PathBuf {
         self.folder.clone().unwrap_or_else(|| config.data.join(FOLDER))
     }
+
+    pub(crate) fn places(&self, environment: &Environment, config: &NodeConfig) -> Places {
+        let within = |folder| Files::new(Arc::clone(&environment.disk), folder);
+        let (views, models) = (self.views.clone().map(within), self.models.clone().map(within));
+        Places { lake: within(self.place(config)), views, models, has_omop: self.has_omop }
+    }
+}
+
+/// The reconciler of a lake, or why the lake could not be opened; `None` while it is being opened.
+type Opened = Option<Result<Arc<Reconciler>, ApiError>>;
+
+struct LakeCheck(watch::Receiver<Opened>);
+
+impl Check for LakeCheck {
+    fn component(&self) -> &'static str {
+        "lake"
+    }
+
+    fn run<'a>(
+        &'a self,
+        repair: bool,
+        findings: &'a Findings,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let mut opened = self.0.clone();
+            let opened = opened.wait_for(Option::is_some).await.ok().and_then(|one| one.clone());
+            let reconciler = opened.ok_or(LakeError::Unfinished)??;
+            Ok(Box::pin(reconciler.run(repair, findings)).await?)
+        })
+    }
+}
+
+/// Starts the task that writes a lake until `stopping` is set, and registers the lake's check.
+pub(crate) fn writer(
+    (gateway, job): (&Gateway, &Job),
+    (places, history_hours): (Places, u64),
+    mut stopping: watch::Receiver<bool>,
+) -> (Freshener, JoinHandle<()>) {
+    let (freshener, mut asked) = freshener();
+    let (gateway, own, (opened, check)) =
+        (gateway.clone(), freshener.clone(), watch::channel(None));
+    job.register(Arc::new(LakeCheck(check)));
+    let task = tokio::spawn(async move {
+        loop {
+            match Harvester::open(gateway.clone(), places.clone(), history_hours).await {
+                Ok(harvester) => {
+                    opened.send_replace(Some(Ok(Arc::new(Reconciler::new(&harvester, own)))));
+                    let stopped = async move { drop(stopping.wait_for(|stop| *stop).await) };
+                    return harvester.run(&mut asked, stopped).await;
+                }
+                Err(error) => {
+                    tracing::warn!(code = %error.code(), %error, "the lake cannot be opened");
+                    opened.send_replace(Some(Err(error.into())));
+                }
+            }
+            if tokio::time::timeout(RETRY, stopping.wait_for(|stop| *stop)).await.is_ok() {
+                return;
+            }
+        }
+    });
+    (freshener, task)
 }
 
 impl Node {
@@ -77,32 +145,16 @@ impl Node {
         &mut self,
         environment: &Environment,
         config: &NodeConfig,
+        job: &Job,
     ) -> Option<MorePaths> {
         let lake = config.lake.clone()?;
-        let within = |folder| Files::new(Arc::clone(&environment.disk), folder);
-        let (views, models) = (lake.views.clone().map(within), lake.models.clone().map(within));
-        let has_omop = lake.has_omop;
-        let files = self.copied(within(lake.place(config)), environment, config);
-        let places = Places { lake: files, views, models, has_omop };
-        let (freshener, mut asked) = freshener();
-        let (gateway, mut stopping) = (self.gateway.clone(), self.stopping.subscribe());
-        let (history_hours, read) = (lake.history_hours, places.clone());
-        self.servers.push(tokio::spawn(async move {
-            loop {
-                match Harvester::open(gateway.clone(), places.clone(), history_hours).await {
-                    Ok(harvester) => {
-                        let stopped = async move { drop(stopping.wait_for(|stop| *stop).await) };
-                        return harvester.run(&mut asked, stopped).await;
-                    }
-                    Err(error) => {
-                        tracing::warn!(code = %error.code(), %error, "the lake cannot be opened");
-                    }
-                }
-                if tokio::time::timeout(RETRY, stopping.wait_for(|stop| *stop)).await.is_ok() {
-                    return;
-                }
-            }
-        }));
+        let places = lake.places(environment, config);
+        let places =
+            Places { lake: self.copied(places.lake.clone(), environment, config), ..places };
+        let (read, stopping) = (places.clone(), self.stopping.subscribe());
+        let (freshener, writer) =
+            writer((&self.gateway, job), (places, lake.history_hours), stopping);
+        self.servers.push(writer);
         self.lake = Some(freshener.clone());
         let installed = lake.program.as_ref().map(|program| Installed {
             program: program.clone(),

@@ -22,6 +22,7 @@ mod listeners;
 mod object_store;
 pub mod offline;
 pub mod paging;
+pub mod reconcile;
 pub mod sealing;
 mod security;
 pub mod signing_key;

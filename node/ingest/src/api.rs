@@ -32,6 +32,7 @@ mod patients;
 mod quarantine;
 mod query;
 mod receivers;
+mod reconcile;
 mod register;
 mod rehearsed;
 mod repairs;
@@ -181,6 +182,7 @@ fn cluster_routes() -> Router<Arc<App>> {
         .route("/api/v1/control", get(cluster::get_control))
         .route("/api/v1/control/hold-upgrade", post(cluster::post_hold_upgrade))
         .route("/api/v1/control/finish-upgrade", post(cluster::post_finish_upgrade))
+        .route("/api/v1/reconcile", get(reconcile::get_status).post(reconcile::post_start))
         .route("/api/v1/policies", get(governance::get_policies))
         .route("/api/v1/policies/{policy}", post(governance::post_policy))
         .route("/api/v1/policies/{policy}/try", post(governance::post_trial))

@@ -272,6 +272,7 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::ShardMoved
         | ErrorCode::ClusterNoQuorum
         | ErrorCode::FeedStalled
+        | ErrorCode::Inconsistent
         | ErrorCode::QueryTooLong => 503,
         ErrorCode::DeadlineExceeded | ErrorCode::ClusterOutcomeUnknown => 504,
         ErrorCode::DiskFull => 507,
@@ -280,7 +281,6 @@ pub const fn status_of(code: ErrorCode) -> u16 {
         | ErrorCode::AddressInUse
         | ErrorCode::DataDamaged
         | ErrorCode::DicomFileLost
-        | ErrorCode::Inconsistent
         | ErrorCode::TransportSecurityRequired
         | ErrorCode::AuditBroken => 500,
     }

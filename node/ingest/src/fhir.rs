@@ -31,7 +31,7 @@ mod last_observations;
 pub(crate) mod later;
 mod matching;
 mod merging;
-mod older;
+pub(crate) mod older;
 mod operations;
 mod patch;
 mod path;

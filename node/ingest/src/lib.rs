@@ -14,6 +14,7 @@
 //! | `outbound` | sends HL7 v2 to other systems |
 //! | `identity`, `duplicates`, `joining` | whose record it is, and which records are one |
 //! | `quarantine`, `repair`, `rehearsal` | refused input, suggested repairs, and dry runs |
+//! | `reconcile` | compares derived data with the journal, and repairs it |
 //! | `definitions` | the code systems, value sets and concept maps that are stored |
 //! | `feed`, `history`, `arrivals`, `usual` | alerts, the past, traffic, unusual accesses |
 //! | `gateway`, `error`, `limits`, `json` | what all of them use |
@@ -45,6 +46,7 @@ pub mod pages;
 pub mod past_census;
 pub mod people;
 pub mod quarantine;
+pub mod reconcile;
 mod rehearsal;
 mod repair;
 pub mod resources;

@@ -10,6 +10,13 @@ use schema_v2map::Maps;
 use crate::outbound::Receiver;
 use crate::subscriptions::HookRules;
 
+/// Groups of differences that a reconciliation lists for one component; further ones are counted.
+pub const RECONCILE_GROUPS_MAX: usize = 1_000;
+/// Attempts of one repair of the search index that concurrent commits interrupt.
+pub const RECONCILE_ATTEMPTS_MAX: usize = 8;
+/// Index rows that a reconciliation reads concurrently, or repairs in one transaction.
+pub const RECONCILE_ROWS_AT_ONCE: usize = 200;
+
 /// Bytes of one HL7 v2 message.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Bytes of one HTTP request body.

@@ -21,6 +21,8 @@ use crate::fhir::stored;
 use crate::gateway::{Caller, Gateway};
 use crate::http::request::pairs;
 
+pub use crate::fhir::renewed_snapshot::RenewedSnapshot;
+
 /// The resources of a type that a query finds, with those that it includes; at most about
 /// `resources_max`, and whether there are more.
 ///

@@ -254,7 +254,7 @@ impl DeltaLog {
         Ok(())
     }
 
-    fn check_point(&self) -> Result<(), LakeError> {
+    pub(crate) fn check_point(&self) -> Result<(), LakeError> {
         let (version, actions) = (self.state.version, self.state.actions());
         self.files.put(&checkpoint_name(version), &checkpoint::write(&actions)?)?;
         let last = LastCheckpoint { version, size: actions.len() };

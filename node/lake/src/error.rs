@@ -3,6 +3,7 @@
 use actors_runtime::SubmitError;
 use arrow_schema::ArrowError;
 use node_env::DiskError;
+use node_ingest::error::ApiError;
 use parquet::errors::ParquetError;
 use schema_types::error_code::ErrorCode;
 
@@ -34,6 +35,17 @@ pub enum LakeError {
     /// What is to be written cannot be read.
     #[error(transparent)]
     Store(#[from] SubmitError),
+    /// A resource cannot be read from the store.
+    #[error("{message}")]
+    Resource {
+        /// The stable code.
+        code: ErrorCode,
+        /// The reason.
+        message: String,
+    },
+    /// The tables contain only part of the history.
+    #[error("the lake is being rebuilt from the journals and is incomplete; retry later")]
+    Rebuilding,
     /// The node is stopping.
     #[error("the work on the lake was not finished")]
     Unfinished,
@@ -52,7 +64,27 @@ impl LakeError {
             Self::Damaged { .. } | Self::Rows(_) => ErrorCode::DataDamaged,
             Self::Disk(_) | Self::NoVersion { .. } | Self::Unfinished => ErrorCode::NotAvailable,
             Self::Store(error) => error.code(),
+            Self::Resource { code, .. } => *code,
+            Self::Rebuilding => ErrorCode::Inconsistent,
         }
+    }
+
+    /// Whether data in the store are corrupt, so that a retry cannot succeed.
+    pub(crate) fn is_corrupt_source(&self) -> bool {
+        matches!(self, Self::Store(_) | Self::Resource { .. })
+            && self.code() == ErrorCode::DataDamaged
+    }
+}
+
+impl From<ApiError> for LakeError {
+    fn from(error: ApiError) -> Self {
+        Self::Resource { code: error.code, message: error.message }
+    }
+}
+
+impl From<LakeError> for ApiError {
+    fn from(error: LakeError) -> Self {
+        Self::new(error.code(), error.to_string())
     }
 }
 

@@ -79,6 +79,11 @@ impl Files {
         Ok(())
     }
 
+    /// Discards the cache of existing folders, which may have been deleted.
+    pub(crate) fn forget_folders(&self) {
+        self.made.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
     /// Writes a file whole, over an earlier one of its name.
     ///
     /// # Errors
@@ -110,6 +115,18 @@ impl Files {
             Err(DiskError::NotFound { .. }) => Ok(Vec::new()),
             listed => listed,
         }
+    }
+
+    /// Stem and content of the configuration files with an extension. Unreadable files are logged:
+    /// their tables or results then do not exist, rather than being incomplete.
+    pub(crate) fn read_all(&self, extension: &str) -> Vec<(String, Vec<u8>)> {
+        let warn = |error: &DiskError| tracing::warn!(%error, "a lake definition cannot be read");
+        let names = self.list("").inspect_err(warn).unwrap_or_default();
+        let read = |name: &String| {
+            let stem = name.strip_suffix(extension)?;
+            Some((stem.to_owned(), self.get(name).inspect_err(warn).ok()??))
+        };
+        names.iter().filter_map(read).collect()
     }
 
     /// Removes a file for good. One that is not there is fine.

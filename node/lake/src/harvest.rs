@@ -2,15 +2,20 @@
 //! every entity that a commit touched and how many events it had, and the journal has the events.
 
 mod access;
+mod alerts;
 mod batch;
+mod census;
+mod entity;
 mod facility;
 mod names;
 mod patient;
 mod places;
 mod population;
 mod raw;
+mod reconcile;
 mod records;
 mod researched;
+mod revision;
 mod silent;
 mod viewed;
 
@@ -23,11 +28,10 @@ use actors_runtime::secrets;
 use node_ingest::gateway::Gateway;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
-use schema_types::time::{MICROS_PER_HOUR, Timestamp};
 use schema_views::omop::{Keys, Mapper};
 use tokio::sync::{mpsc, oneshot};
 
-use self::facility::Owed;
+use self::census::Backlog;
 use self::places::Whereabouts;
 use self::raw::Sealer;
 use crate::error::LakeError;
@@ -35,11 +39,13 @@ use crate::files::Files;
 use crate::lake::Lake;
 use crate::limits::{ASKED_MAX, BATCH_INTERVAL_MS, BATCH_RECORDS_FIRST, RETRY_INTERVAL_MS};
 use crate::omop;
+use crate::position::ViewSet;
 use crate::shape::Shape;
 use crate::tables;
 use crate::views::{self, ViewTable};
 
 pub(crate) use self::names::Names;
+pub use self::reconcile::Reconciler;
 
 /// What the digests of names in the lake are made with.
 const SECRET: &str = "lake";
@@ -97,6 +103,8 @@ pub struct Harvester {
     gateway: Gateway,
     names: Names,
     lake: Arc<Mutex<Lake>>,
+    /// Held while batches are written, so that a repair does not interleave with them.
+    writing: Arc<tokio::sync::Mutex<()>>,
     whereabouts: BTreeMap<EntityId, Arc<Whereabouts>>,
     sealer: Sealer,
     /// Audit records that the next batch may cover.
@@ -108,10 +116,7 @@ pub struct Harvester {
     omop: Option<Mapper>,
     /// Learned models on trial.
     models: Vec<Model>,
-    /// Hospitals, with what is still to be told of their census.
-    hospitals: BTreeMap<EntityId, Owed>,
-    /// The last full hour of which the census was told.
-    told_hour: i64,
+    backlog: Backlog,
 }
 
 impl Harvester {
@@ -133,30 +138,52 @@ impl Harvester {
         let omop = places.has_omop.then(omop::shapes).into_iter().flatten();
         let shapes: Vec<Shape> = shapes.chain(omop).collect();
         let tables = shapes.iter().map(|shape| shape.name.clone()).collect();
-        let opening = move || Lake::open(files, shapes, (&*rng, now), history_hours);
+        let has_site_views = places.views.is_some();
+        let definitions = ViewSet { digest: views::digest(&views), has_site_views };
+        let opening = move || {
+            let mut lake = Lake::open(files, shapes, (&*rng, now), history_hours)?;
+            lake.require_views(definitions, now).map(|()| lake)
+        };
         let lake = gateway.offload.run(opening).await.map_err(|_| LakeError::Unfinished)??;
         let names = Names::new(&secret);
-        let omop = places.has_omop.then(|| Mapper::new(Keys::new(names.secret("omop"))));
+        let omop = places.has_omop.then(|| mapper(&names));
         Ok(Self {
             gateway,
             names,
             omop,
             lake: Arc::new(Mutex::new(lake)),
+            writing: Arc::default(),
             whereabouts: BTreeMap::new(),
             sealer: Sealer::default(),
             records_max: BATCH_RECORDS_FIRST,
             tables,
             views,
             models: silent::models(places.models.as_ref()),
-            hospitals: BTreeMap::new(),
-            told_hour: 0,
+            backlog: Backlog::default(),
         })
+    }
+
+    /// A harvester for the same lake with empty caches, which derives rows for reconciliation.
+    fn fork(&self) -> Self {
+        Self {
+            gateway: self.gateway.clone(),
+            names: self.names.clone(),
+            omop: self.omop.as_ref().map(|_| mapper(&self.names)),
+            lake: Arc::clone(&self.lake),
+            writing: Arc::clone(&self.writing),
+            whereabouts: BTreeMap::new(),
+            sealer: Sealer::default(),
+            records_max: self.records_max,
+            tables: self.tables.clone(),
+            views: Arc::clone(&self.views),
+            models: Vec::new(),
+            backlog: Backlog::default(),
+        }
     }
 
     /// Writes until the node stops.
     pub async fn run(mut self, asked: &mut Asked, stopped: impl Future<Output = ()>) {
         tokio::pin!(stopped);
-        self.find_hospitals().await;
         loop {
             let written = tokio::select! {
                 written = self.catch_up() => written,
@@ -205,6 +232,8 @@ impl Harvester {
     /// # Errors
     /// [`LakeError`].
     pub async fn catch_up(&mut self) -> Result<(), LakeError> {
+        let _writing = Arc::clone(&self.writing).lock_owned().await;
+        self.find_hospitals().await?;
         loop {
             match self.write_batch().await {
                 Ok(Written::Part) => {}
@@ -230,8 +259,8 @@ impl Harvester {
         let working = move || work(&mut lake.lock().unwrap_or_else(PoisonError::into_inner));
         self.gateway.offload.run(working).await.map_err(|_| LakeError::Unfinished)?
     }
+}
 
-    const fn hour(at: Timestamp) -> i64 {
-        at.unix_micros().div_euclid(MICROS_PER_HOUR)
-    }
+fn mapper(names: &Names) -> Mapper {
+    Mapper::new(Keys::new(names.secret("omop")))
 }

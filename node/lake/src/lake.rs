@@ -1,6 +1,7 @@
 //! All tables of a lake, which agree at every version that `lake_snapshot` names. What a batch
 //! covers is noted before it is written, so that a crash amid it repeats the same one, and a table
-//! that has it already takes nothing twice.
+//! that has it already takes nothing twice. A version is published only when it contains every
+//! commit up to it (LOSS-1).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,17 +9,17 @@ use std::sync::Arc;
 use node_env::Rng;
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::limits::FORGET_INTERVAL_MS;
+use crate::position::{self, FORMAT, Phase, Status, ViewSet};
 use crate::rows::{Cell, Day, Row};
 use crate::shape::Shape;
 use crate::table::{BatchMark, Table, TableChange};
 use crate::tables;
 
-/// Where it is noted how far the lake is.
-const PLACE: &str = "about/harvest.json";
 const MICROS_PER_MS: i64 = 1000;
 
 /// What a batch covers: records of the audit log, by shard.
@@ -50,6 +51,7 @@ pub struct Lake {
     tables: BTreeMap<String, Table>,
     snapshots: Table,
     plan: Plan,
+    status: Status,
     forgotten_at: i64,
     history_ms: i64,
 }
@@ -63,8 +65,16 @@ fn new_id(rng: &dyn Rng) -> String {
     parts.join("-")
 }
 
+/// Changes when a table is recreated or its columns change.
+fn fingerprint(table: &Table) -> String {
+    let meta = &table.state().meta;
+    let digest = Sha256::new().chain_update(&meta.id).chain_update(&meta.schema_string).finalize();
+    hex::encode(&digest[..8])
+}
+
 impl Lake {
-    /// Opens a lake, or makes it.
+    /// Opens a lake, or creates it. A lake whose position is not valid for all of its tables is
+    /// reset, so that it is rebuilt from the journals.
     ///
     /// # Errors
     /// [`LakeError`].
@@ -81,20 +91,65 @@ impl Lake {
             opened.insert(name, Table::open(&files, shape, (&new_id(rng), at))?);
         }
         let snapshots = Table::open(&files, tables::lake_snapshot(), (&new_id(rng), at))?;
-        let plan = match files.get(PLACE)? {
-            Some(bytes) => serde_json::from_slice(&bytes)
-                .map_err(|error| LakeError::damaged("harvest.json", error))?,
-            None => Plan::default(),
+        let (mut plan, mut status) = position::read(&files)?.unwrap_or_default();
+        let batches = opened.values().chain([&snapshots]).filter_map(|one| one.state().batch());
+        let last_batch = batches.max().unwrap_or(0);
+        let tables: BTreeMap<String, String> =
+            opened.iter().map(|(name, table)| (name.clone(), fingerprint(table))).collect();
+        let stale_because = if last_batch > plan.number {
+            Some("its position file is missing or outdated")
+        } else if status.format != FORMAT {
+            Some("it was written by another release")
+        } else if tables.iter().any(|(name, table)| status.tables.get(name) != Some(table)) {
+            Some("a table is new or has changed")
+        } else {
+            None
         };
+        // Tables ignore batch numbers that they have already seen.
+        plan.number = plan.number.max(last_batch);
+        (status.format, status.tables) = (FORMAT, tables);
         let history_ms = i64::try_from(history_hours.saturating_mul(3_600_000)).unwrap_or(i64::MAX);
-        let has_new = opened.values().any(Table::is_new);
         let mut lake =
-            Self { files, tables: opened, snapshots, plan, forgotten_at: at, history_ms };
-        if has_new && lake.plan.number > 0 {
-            tracing::info!("the lake has a new table: it is made anew from the journals");
-            lake.start_over(now)?;
+            Self { files, tables: opened, snapshots, plan, status, forgotten_at: at, history_ms };
+        match stale_because.filter(|_| lake.plan.number > 0) {
+            Some(reason) => lake.rebuild(reason, now)?,
+            None => lake.advance_phase(at)?,
         }
         Ok(lake)
+    }
+
+    /// Rebuilds the lake if it was written with other view definitions.
+    pub(crate) fn require_views(
+        &mut self,
+        views: ViewSet,
+        now: Timestamp,
+    ) -> Result<(), LakeError> {
+        let previous = std::mem::replace(&mut self.status.views, views);
+        if self.plan.to.values().any(|end| *end > 0) && previous.digest != self.status.views.digest
+        {
+            return self.rebuild("a view definition has changed", now);
+        }
+        Ok(())
+    }
+
+    /// Whether the last batch ends before the end of the audit logs.
+    pub(crate) const fn is_partial(&self) -> bool {
+        self.status.is_partial
+    }
+
+    /// The time after which census hours may be unwritten.
+    pub(crate) fn census_since(&self) -> Option<Timestamp> {
+        self.status.census_since.map(Timestamp::from_unix_micros)
+    }
+
+    /// Sets that time. It becomes durable when the position next advances.
+    pub(crate) const fn set_census_since(&mut self, since: Timestamp) {
+        self.status.census_since = Some(since.unix_micros());
+    }
+
+    /// Every table, including `lake_snapshot`.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.tables.values().chain([&self.snapshots])
     }
 
     /// The last batch, and whether it still has to be written.
@@ -115,11 +170,42 @@ impl Lake {
     /// # Errors
     /// [`LakeError`].
     pub fn begin(&mut self, plan: Plan) -> Result<(), LakeError> {
-        let noted =
-            serde_json::to_vec(&plan).map_err(|error| LakeError::Rows(error.to_string()))?;
-        self.files.put(PLACE, &noted)?;
-        self.plan = plan;
+        self.begin_batch(plan, false)
+    }
+
+    /// Like [`Lake::begin`]. A partial batch is written but not published as a version.
+    pub(crate) fn begin_batch(&mut self, plan: Plan, is_partial: bool) -> Result<(), LakeError> {
+        let phase = match self.status.phase {
+            Phase::Ready if is_partial && !self.has_version() => Phase::Loading,
+            Phase::ClearingDerived | Phase::ClearingAll => return Err(LakeError::Rebuilding),
+            phase @ (Phase::Ready | Phase::Loading) => phase,
+        };
+        self.save(plan, Status { phase, is_partial, ..self.status.clone() })
+    }
+
+    fn save(&mut self, plan: Plan, status: Status) -> Result<(), LakeError> {
+        position::write(&self.files, &plan, &status)?;
+        (self.plan, self.status) = (plan, status);
         Ok(())
+    }
+
+    fn has_version(&self) -> bool {
+        !self.snapshots.state().files.is_empty()
+    }
+
+    /// Writes corrected rows as a batch that covers no audit records.
+    pub(crate) fn amend(
+        &mut self,
+        changes: BTreeMap<String, TableChange>,
+        now: Timestamp,
+    ) -> Result<(), LakeError> {
+        let (last, is_pending) = self.plan();
+        if is_pending {
+            return Err(LakeError::Unfinished);
+        }
+        let plan = Plan { number: last.number + 1, from: last.to.clone(), ..last.clone() };
+        self.begin_batch(plan, self.status.is_partial)?;
+        self.write(changes, now)
     }
 
     /// Writes what the batch says that was begun.
@@ -132,10 +218,16 @@ impl Lake {
         now: Timestamp,
     ) -> Result<(), LakeError> {
         let mark = BatchMark { number: self.plan.number, at: now.unix_micros() / MICROS_PER_MS };
+        // An erasure destroys files that the last published version needs.
+        let replaces_version =
+            self.has_version() && changes.values().any(|change| !change.erased.is_empty());
         for (name, change) in changes {
             let table = self.tables.get_mut(&name);
             let table = table.ok_or_else(|| LakeError::Rows(format!("no table {name}")))?;
             table.apply(change, mark)?;
+        }
+        if self.status.is_partial && !replaces_version {
+            return self.snapshots.skip(mark);
         }
         let rows = self.tables.values().map(|table| {
             let state = table.state();
@@ -161,7 +253,7 @@ impl Lake {
         }
         let change = TableChange { rows, ..TableChange::default() };
         self.snapshots.apply(change, mark)?;
-        Ok(())
+        self.advance_phase(mark.at)
     }
 
     /// Merges files, and removes what no version needs that is kept. Gives whether there is more to
@@ -192,11 +284,64 @@ impl Lake {
     /// # Errors
     /// [`LakeError`].
     pub fn start_over(&mut self, now: Timestamp) -> Result<(), LakeError> {
-        let at = now.unix_micros() / MICROS_PER_MS;
-        for table in self.tables.values_mut().chain([&mut self.snapshots]) {
-            table.empty(at)?;
+        self.reset(Phase::ClearingAll, now)
+    }
+
+    /// Empties the tables that can be derived from the journals, and rewinds the position.
+    pub(crate) fn rebuild(&mut self, reason: &str, now: Timestamp) -> Result<(), LakeError> {
+        tracing::info!("the lake is rebuilt from the journals: {reason}");
+        let is_all = self.status.phase == Phase::ClearingAll;
+        self.reset(if is_all { Phase::ClearingAll } else { Phase::ClearingDerived }, now)
+    }
+
+    /// Rebuilds the lake after files were lost or corrupted. `unreadable` lists table and path of
+    /// the data files concerned.
+    pub(crate) fn recover(
+        &mut self,
+        unreadable: &[(String, String)],
+        now: Timestamp,
+    ) -> Result<(), LakeError> {
+        self.files.forget_folders();
+        for table in self.tables.values().chain([&self.snapshots]) {
+            table.restore_log()?;
         }
-        let number = self.plan.number;
-        self.begin(Plan { number, ..Plan::default() })
+        self.rebuild("files are missing or corrupt", now)?;
+        for (name, path) in unreadable {
+            if let Some(table) = self.tables.get_mut(name) {
+                table.drop_file(path, now.unix_micros() / MICROS_PER_MS)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The position is rewound durably before any row is removed, so a crash cannot leave empty
+    /// tables behind an advanced position.
+    fn reset(&mut self, phase: Phase, now: Timestamp) -> Result<(), LakeError> {
+        let plan = Plan { number: self.plan.number, ..Plan::default() };
+        self.save(plan, Status { phase, is_partial: true, ..self.status.clone() })?;
+        self.advance_phase(now.unix_micros() / MICROS_PER_MS)
+    }
+
+    /// Completes a step of a rebuild that a failure interrupted.
+    pub(crate) fn resume(&mut self, now: Timestamp) -> Result<(), LakeError> {
+        self.advance_phase(now.unix_micros() / MICROS_PER_MS)
+    }
+
+    fn advance_phase(&mut self, at: i64) -> Result<(), LakeError> {
+        let phase = match self.status.phase {
+            Phase::Loading if self.has_version() => Phase::Ready,
+            Phase::Ready | Phase::Loading => return Ok(()),
+            phase @ (Phase::ClearingDerived | Phase::ClearingAll) => {
+                self.snapshots.empty(at)?;
+                for (name, table) in &mut self.tables {
+                    if phase == Phase::ClearingAll || !tables::NOT_DERIVED.contains(&name.as_str())
+                    {
+                        table.empty(at)?;
+                    }
+                }
+                Phase::Loading
+            }
+        };
+        self.save(self.plan.clone(), Status { phase, ..self.status.clone() })
     }
 }

@@ -6,8 +6,10 @@
 //! | `delta` | the log of a table, which says what files it is made of at each version |
 //! | `shape`, `rows` | tables in words, and rows on their way into them |
 //! | `tables`, `lake` | the tables of every lake, which agree at each version |
+//! | `position` | how far the lake is, and whether it is being rebuilt |
+//! | `rejected` | the table `lake_error`: input that cannot be turned into rows |
 //! | `copy` | the same in a bucket, for engines elsewhere |
-//! | `harvest` | brings in what commits changed |
+//! | `harvest` | brings in what commits changed, and reconciles the tables with the journals |
 //! | `views` | tables that a definition makes of FHIR resources |
 //! | `measures` | quality measures and registries as questions in SQL |
 //! | `omop` | tables of the OMOP common data model |
@@ -28,7 +30,9 @@ pub mod limits;
 pub mod measures;
 pub mod omop;
 mod parquet_file;
+pub mod position;
 pub mod read;
+pub mod rejected;
 pub mod research;
 pub mod rows;
 pub mod shape;

@@ -50,6 +50,14 @@ pub const ASKED_MAX: usize = 64;
 pub const MESSAGES_HELD_MAX: usize = 200_000;
 /// Records of one person that are followed through merges.
 pub const JOINED_RECORDS_MAX: usize = 100;
+/// Entities that reconciliation lists in memory at a time, unless one partition has more.
+pub const RECONCILE_ENTITIES_MAX: usize = 200_000;
+/// Journal events that one pass of reconciliation compares, unless one partition has more.
+pub const RECONCILE_EVENTS_MAX: u64 = 1_000_000;
+/// Journal events of one entity that reconciliation turns into rows at a time.
+pub const RECONCILE_CHUNK_EVENTS: u64 = 10_000;
+/// Attempts of a pass that erasures or transient errors interrupt.
+pub const RECONCILE_ATTEMPTS_MAX: usize = 5;
 /// Changes of files that wait for being copied into a bucket. Beyond them all is compared anew.
 pub const COPY_CHANGES_MAX: usize = 20_000;
 /// Bytes of files that may be written over by others: they are held until they are copied.

@@ -9,6 +9,7 @@ use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::parquet_file;
+use crate::position::check_complete;
 use crate::rows::Day;
 use crate::shape::Shape;
 
@@ -21,6 +22,7 @@ pub fn since(
     shape: &Shape,
     (day, columns): (Day, &[&str]),
 ) -> Result<Vec<RecordBatch>, LakeError> {
+    check_complete(lake)?;
     let files = lake.within(&shape.folder());
     let Some(state) = read_state(&files, None)? else { return Ok(Vec::new()) };
     let first = shape.period.folder(day);

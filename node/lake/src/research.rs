@@ -281,6 +281,7 @@ pub fn copy(
     (dates, secret): (Dates, &[u8]),
     (rng, now): (&dyn Rng, Timestamp),
 ) -> Result<Copied, LakeError> {
+    crate::position::check_complete(from)?;
     let shapes = TABLES.into_iter().map(shape).chain([person()]).collect();
     let lake = Lake::open(to, shapes, (rng, now), HISTORY_HOURS)?;
     let (names, copied, people) = (Names::new(secret), Copied::default(), BTreeSet::new());

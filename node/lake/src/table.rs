@@ -51,6 +51,21 @@ impl TableChange {
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty() && self.gone.is_empty() && self.erased.is_empty()
     }
+
+    /// Keeps only the rows of the last statement of each key. Returns all keys.
+    pub(crate) fn keep_last(&mut self) -> Vec<i64> {
+        let mut last: BTreeMap<i64, u64> = BTreeMap::new();
+        let statements = self.rows.iter().map(|row| (row.key, row.order));
+        for (key, order) in statements.chain(self.gone.iter().copied()) {
+            let known = last.entry(key).or_default();
+            *known = order.max(*known);
+        }
+        let gone: BTreeSet<(i64, u64)> = self.gone.iter().copied().collect();
+        self.rows.retain(|row| {
+            last.get(&row.key) == Some(&row.order) && !gone.contains(&(row.key, row.order))
+        });
+        last.into_keys().collect()
+    }
 }
 
 /// A table of the lake.
@@ -101,7 +116,7 @@ impl Table {
     }
 
     fn write(&mut self, mut change: TableChange, mark: BatchMark) -> Result<(), LakeError> {
-        let said = keep_last(&mut change);
+        let said: RowKeys = change.keep_last().into_iter().collect();
         let mut actions = Vec::new();
         for path in self.files_with(&change)? {
             self.rewrite(&path, &change, (&said, mark), &mut actions)?;
@@ -125,6 +140,28 @@ impl Table {
             self.log.commit(("WRITE", mark.at), Some(mark.number), actions)?;
         }
         Ok(())
+    }
+
+    /// Records a batch that has no rows for this table.
+    pub(crate) fn skip(&mut self, mark: BatchMark) -> Result<(), LakeError> {
+        self.log.commit(("WRITE", mark.at), Some(mark.number), Vec::new()).map(drop)
+    }
+
+    /// The folder of the table.
+    pub(crate) const fn files(&self) -> &Files {
+        self.log.files()
+    }
+
+    /// Writes the in-memory state as a checkpoint, which supersedes lost or corrupt log files.
+    pub(crate) fn restore_log(&self) -> Result<(), LakeError> {
+        self.log.check_point()
+    }
+
+    /// Removes a data file from the table, if it is part of it.
+    pub(crate) fn drop_file(&mut self, path: &str, at: i64) -> Result<(), LakeError> {
+        let Some(add) = self.state().files.get(path) else { return Ok(()) };
+        let actions = vec![removal(add, at, true)];
+        self.log.commit(("DELETE", at), None, actions).map(drop)
     }
 
     /// Removes what no version after `before_ms` needs.
@@ -272,21 +309,6 @@ impl Table {
             stats: Some(json!({ "numRecords": rows.num_rows() }).to_string()),
         })
     }
-}
-
-/// Leaves of several statements of one name only the last one. Gives all names.
-fn keep_last(change: &mut TableChange) -> RowKeys {
-    let mut last: BTreeMap<i64, u64> = BTreeMap::new();
-    let statements = change.rows.iter().map(|row| (row.key, row.order));
-    for (key, order) in statements.chain(change.gone.iter().copied()) {
-        let known = last.entry(key).or_default();
-        *known = order.max(*known);
-    }
-    let gone: BTreeMap<i64, u64> = change.gone.iter().copied().collect();
-    change.rows.retain(|row| {
-        last.get(&row.key) == Some(&row.order) && gone.get(&row.key) != Some(&row.order)
-    });
-    last.into_keys().collect()
 }
 
 fn removal(add: &Add, at: i64, data_change: bool) -> Action {

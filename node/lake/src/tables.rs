@@ -25,6 +25,9 @@ pub const LAKE_SNAPSHOT: &str = "lake_snapshot";
 /// The column that names a record of a person, who can have several.
 pub const RECORD_KEY: &str = "record_key";
 
+/// Tables whose older rows cannot be derived from the journals again. A rebuild retains them.
+pub(crate) const NOT_DERIVED: [&str; 2] = ["fact_census_hour", "model_result"];
+
 /// A person.
 #[must_use]
 pub fn patient() -> Shape {
@@ -260,5 +263,6 @@ pub fn all() -> Vec<Shape> {
         access(),
         raw_message(),
         model_result(),
+        crate::rejected::shape(),
     ]
 }

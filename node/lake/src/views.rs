@@ -3,6 +3,7 @@
 use schema_types::time::Timestamp;
 use schema_views::view::{self, View, ViewError};
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 
 use crate::files::Files;
 use crate::rows::Cell;
@@ -18,6 +19,8 @@ pub struct ViewTable {
     /// The table.
     pub shape: Shape,
     view: View,
+    /// SHA-256 of the definition.
+    digest: [u8; 32],
 }
 
 fn kind(column: &view::Column) -> ColumnKind {
@@ -49,20 +52,20 @@ fn instant(text: &str) -> Option<Timestamp> {
     Some(Timestamp::from_unix_micros(time.timestamp_micros()))
 }
 
-fn cell(kind: ColumnKind, value: &Value) -> Cell {
+/// `None` if the value cannot be converted to the type of the column.
+fn cell(kind: ColumnKind, value: &Value) -> Option<Cell> {
     let text = || value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     if value.is_null() {
-        return Cell::Empty;
+        return Some(Cell::Empty);
     }
-    let found = match kind {
+    match kind {
         ColumnKind::Text => Some(Cell::Text(text())),
         ColumnKind::Whole => text().parse().ok().map(Cell::Whole),
         ColumnKind::Number => text().parse().ok().map(Cell::Number),
         ColumnKind::Instant => instant(&text()).map(Cell::Instant),
         ColumnKind::Flag => value.as_bool().map(Cell::Flag),
         ColumnKind::Date | ColumnKind::Bytes => None,
-    };
-    found.unwrap_or(Cell::Empty)
+    }
 }
 
 impl ViewTable {
@@ -82,7 +85,7 @@ impl ViewTable {
         let name = format!("view_{}", view.name().unwrap_or(name).to_lowercase());
         let area = if name == ABOUT_NOBODY { OPERATIONS } else { FINDINGS };
         let shape = Shape { name, area: area.to_owned(), columns, period: Period::Month };
-        Ok(Self { shape, view })
+        Ok(Self { shape, view, digest: Sha256::digest(definition.to_string()).into() })
     }
 
     /// The type of resources that it is made of.
@@ -96,11 +99,34 @@ impl ViewTable {
     /// # Errors
     /// [`ViewError`]; the resource gives no rows then.
     pub fn rows(&self, resource: &Value) -> Result<Vec<Vec<Cell>>, ViewError> {
-        let cells = |row: view::Row| {
-            row.iter().zip(&self.shape.columns).map(|(value, to)| cell(to.kind, value)).collect()
-        };
-        Ok(self.view.rows(resource)?.into_iter().map(cells).collect())
+        Ok(self.convert(resource)?.0)
     }
+
+    /// The rows of one resource, and the first column in which a value became NULL because it does
+    /// not fit the column's type.
+    pub(crate) fn convert(
+        &self,
+        resource: &Value,
+    ) -> Result<(Vec<Vec<Cell>>, Option<&str>), ViewError> {
+        let (mut rows, mut unconverted) = (Vec::new(), None);
+        for row in self.view.rows(resource)? {
+            let cells = row.iter().zip(&self.shape.columns).map(|(value, column)| {
+                cell(column.kind, value).unwrap_or_else(|| {
+                    unconverted.get_or_insert(column.name.as_str());
+                    Cell::Empty
+                })
+            });
+            rows.push(cells.collect());
+        }
+        Ok((rows, unconverted))
+    }
+}
+
+/// A digest of a set of definitions, independent of their order.
+pub(crate) fn digest(views: &[ViewTable]) -> String {
+    let mut digests: Vec<[u8; 32]> = views.iter().map(|view| view.digest).collect();
+    digests.sort_unstable();
+    hex::encode(Sha256::digest(digests.concat()))
 }
 
 /// Definitions of every lake, and those in a folder of the site: one file for each. What cannot be
@@ -111,12 +137,7 @@ pub fn all(of_site: Option<&Files>) -> Vec<ViewTable> {
         .iter()
         .map(|(name, text)| ((*name).to_owned(), text.as_bytes().to_vec()))
         .collect();
-    for name in of_site.and_then(|files| files.list("").ok()).into_iter().flatten() {
-        let Some(stem) = name.strip_suffix(".json") else { continue };
-        if let Some(Ok(Some(bytes))) = of_site.map(|files| files.get(&name)) {
-            texts.push((stem.to_owned(), bytes));
-        }
-    }
+    texts.extend(of_site.into_iter().flat_map(|files| files.read_all(".json")));
     let mut found: Vec<ViewTable> = Vec::new();
     for (name, text) in texts {
         let read = serde_json::from_slice(&text).map_err(|error| error.to_string());

@@ -207,7 +207,10 @@ impl Asked {
         let named = last.try_get_many::<String>("to").ok().flatten().into_iter().flatten();
         let named: Vec<String> = named.filter(|to| to.contains("://")).cloned().collect();
         // Its `--to` is a time first of all, and has no default therefore.
-        let is_usual = named.is_empty() && names == ["audit", "disclosures"];
+        let has =
+            |id: &str| last.try_get_one::<std::path::PathBuf>(id).is_ok_and(|it| it.is_some());
+        let is_online_doctor = names == ["doctor"] && !has("data") && !has("config");
+        let is_usual = named.is_empty() && (names == ["audit", "disclosures"] || is_online_doctor);
         if is_usual { vec![self.settings.node()] } else { named }
     }
 }

@@ -51,6 +51,8 @@ fn documented_command_lines_are_taken() {
         "deidentify a b --shift-dates",
         "deidentify a --output o --burned-in-checked",
         "doctor --data d --json",
+        "doctor --reconcile",
+        "doctor --reconcile --dry-run --config f",
         "serve --config f --check-config",
         "explain",
         "explain MED-FHIR-006 --color never --utc",
@@ -76,6 +78,8 @@ fn wrong_usage_ends_with_two() {
         "audit export --format log",
         "deidentify",
         "doctor",
+        "doctor --data d --dry-run",
+        "doctor --reconcile --data d --to http://h:1",
         "query",
         "demo --hospital-hours 0",
         "demo --patients 0",
@@ -156,7 +160,13 @@ fn what_is_set_is_the_default_of_options_that_ask_for_it() {
         Asked::read(&words, &variable).nodes()
     };
     let set = ["https://h:1"];
-    for line in ["patient show P", "ingest a", "login --name ada", "audit disclosures P"] {
+    for line in [
+        "patient show P",
+        "ingest a",
+        "login --name ada",
+        "audit disclosures P",
+        "doctor --reconcile",
+    ] {
         assert_eq!(nodes(line), set, "{line}");
     }
     assert_eq!(nodes("alert list --to http://other:1"), ["http://other:1"]);

@@ -39,7 +39,7 @@ pub(crate) use object_store::named_in as object_store_named_in;
 pub(crate) use security::read_directory;
 
 /// Run a node
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 #[command(after_help = "Example:\n  medulla serve --insecure-dev --data ./medulla-data\n  \
     medulla serve --insecure-dev --dump-config > medulla.toml\n  \
     medulla serve --config medulla.toml --check-config\n  \
@@ -162,6 +162,19 @@ pub(crate) fn image_settings(
     draft.take_variables(variables::of_process());
     let config = draft.finish()?;
     Ok((config.imaging.folder, config.object_store.config(config.insecure_dev)?))
+}
+
+/// The configuration of a stopped node, from its file and the options that override it.
+pub(crate) fn stopped_node(
+    file: PathBuf,
+    data: Option<PathBuf>,
+    root_key: RootKeyArguments,
+) -> Result<NodeConfig, Failure> {
+    let arguments = ServeArguments { config: Some(file), data, root_key, ..Default::default() };
+    let mut config = arguments.draft()?.finish()?;
+    // Without TLS, the node can only have been started with --insecure-dev.
+    config.insecure_dev |= config.tls.certificate.is_empty();
+    config.node()
 }
 
 /// Runs the command.

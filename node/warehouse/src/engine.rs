@@ -1,12 +1,14 @@
 //! Answers questions over a lake: finds the version, plans, judges, and works within its memory and
 //! time.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use datafusion::common::config::Dialect;
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::DataFusionError;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::GreedyMemoryPool;
@@ -94,9 +96,12 @@ impl Engine {
         let withheld = snapshot.tables.iter().filter(|(_, place)| place.area() == POPULATION);
         let withheld: Vec<String> =
             withheld.filter(|_| is_nameless).map(|(name, _)| name.clone()).collect();
+        let mut incomplete_tables = snapshot.incomplete(self.tables.lake())?;
         let schema = LakeSchema { tables: Arc::clone(&self.tables), snapshot };
         let state = self.session(schema);
         let plan = text::plan(&state, &question.query, (&names, &withheld)).await?;
+        let scanned = scanned_tables(&plan)?;
+        incomplete_tables.retain(|table| scanned.contains(table));
         let (plan, left_out) = match question.people_a_group_min {
             Some(people_min) => {
                 let groups = Groups::new(people_min);
@@ -121,7 +126,15 @@ impl Engine {
             }
         }
         let groups_left_out = left_out.map_or(0, |left_out| left_out.load(Ordering::Relaxed));
-        Ok(Answer { id: question.id, columns, rows, version, is_cut, groups_left_out })
+        Ok(Answer {
+            id: question.id,
+            columns,
+            rows,
+            version,
+            is_cut,
+            groups_left_out,
+            incomplete_tables,
+        })
     }
 
     fn session(&self, schema: LakeSchema) -> SessionState {
@@ -143,6 +156,18 @@ impl Engine {
         state.catalog_list().register_catalog(CATALOG.to_owned(), Arc::new(catalog));
         state
     }
+}
+
+/// The names of the tables that a plan reads.
+fn scanned_tables(plan: &LogicalPlan) -> Result<BTreeSet<String>, DataFusionError> {
+    let mut tables = BTreeSet::new();
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            tables.insert(scan.table_name.table().to_owned());
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(tables)
 }
 
 /// The plan with every name and type decided.

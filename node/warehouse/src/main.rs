@@ -219,8 +219,13 @@ async fn ask(engine: &Engine, sql: Sql) -> ExitCode {
     if answer.groups_left_out > 0 {
         notes.push_str(&format!("; {} groups of few people left out", answer.groups_left_out));
     }
+    if !answer.incomplete_tables.is_empty() {
+        let tables = answer.incomplete_tables.join(", ");
+        notes.push_str(&format!("; rows are missing from {tables}: see the table lake_error"));
+    }
     let written = io::stdout().write_all(form.of(&answer).as_bytes());
     match written.and_then(|()| writeln!(io::stderr(), "{notes}")) {
+        Ok(()) if answer.is_cut => ExitCode::FAILURE,
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => failed(&error),
     }

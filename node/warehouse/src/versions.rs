@@ -11,6 +11,8 @@ use node_lake::delta::action::Add;
 use node_lake::delta::read_state;
 use node_lake::error::LakeError;
 use node_lake::files::Files;
+use node_lake::position::check_complete;
+use node_lake::rejected::{ALL_TABLES, LAKE_ERROR, incomplete_tables};
 use node_lake::tables::{ABOUT, LAKE_SNAPSHOT};
 
 use crate::error::WarehouseError;
@@ -41,6 +43,22 @@ pub struct Snapshot {
     pub tables: BTreeMap<String, TablePlace>,
 }
 
+impl Snapshot {
+    /// The tables that lack rows according to `lake_error`.
+    pub(crate) fn incomplete(&self, lake: &Files) -> Result<Vec<String>, LakeError> {
+        let Some(place) = self.tables.get(LAKE_ERROR) else { return Ok(Vec::new()) };
+        let named = incomplete_tables(lake, place.delta_version)?;
+        let is_named = |name: &&String| named.contains(*name) || named.contains(ALL_TABLES);
+        Ok(self
+            .tables
+            .keys()
+            .filter(is_named)
+            .filter(|name| *name != LAKE_ERROR)
+            .cloned()
+            .collect())
+    }
+}
+
 /// A line of the table.
 struct Entry {
     version: i64,
@@ -53,6 +71,7 @@ struct Entry {
 /// # Errors
 /// [`WarehouseError::NoLake`], [`WarehouseError::NoVersion`], [`WarehouseError::Lake`].
 pub fn snapshot(lake: &Files, asked: Option<i64>) -> Result<Snapshot, WarehouseError> {
+    check_complete(lake)?;
     let files = lake.within(ABOUT).within(LAKE_SNAPSHOT);
     let nothing = || WarehouseError::NoLake(lake.path().display().to_string());
     let state = read_state(&files, None)?.ok_or_else(nothing)?;

@@ -25,6 +25,7 @@ pub mod patient;
 pub mod quarantine;
 pub mod query;
 pub mod receiver;
+pub mod reconcile;
 pub mod reference;
 pub mod register;
 pub mod review;

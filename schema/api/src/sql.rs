@@ -38,6 +38,9 @@ pub struct SqlAnswer {
     pub groups_left_out: u64,
     /// Whether everything acknowledged before the question is in the answer.
     pub is_fresh: bool,
+    /// Tables of the query that lack rows; the table `lake_error` gives the reasons.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete_tables: Vec<String>,
 }
 
 /// A column of an answer or table.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::{Effect, Found, FoundValue, IndexEntry, Notice, found_by};
+use actors_core::{Effect, IndexEntry, Notice};
 use schema_types::clinical::{
     Code, Observation, ObservationStatus, ObservationValue, Provenance, ResourceKey, ResultDetails,
 };
@@ -12,7 +12,6 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, ObservationId};
 use schema_types::measure::{LOINC_SYSTEM, Measure};
 use schema_types::patient::{MeasuredValue, Registration};
-use schema_types::phi::Phi;
 use schema_types::privacy::AccessMarks;
 use schema_types::time::Timestamp;
 
@@ -23,6 +22,7 @@ use crate::command::ObservationReport;
 use crate::event::Event;
 use crate::evolve::measures::{WITHDRAWN_AT, measured_value};
 use crate::evolve::scores::overtaken;
+use crate::found::by_code;
 use crate::limits::{
     CLOCK_AHEAD_MICROS, FUTURE_TOLERANCE_MICROS, LATE_INSTANTS_MAX, OBSERVATIONS_MAX, RESOURCES_MAX,
 };
@@ -222,17 +222,6 @@ pub(super) fn record(
         as_resource,
     });
     draft.changes().observations_recorded += 1;
-}
-
-/// The row that finds an observation by its code.
-fn by_code(observation: &Observation) -> Found {
-    const BY: u32 = found_by("Observation", "code");
-    Found {
-        by: BY,
-        value: FoundValue::Whole(Phi::new(observation.code.code.trim().to_lowercase())),
-        order: observation.effective_at.unix_micros(),
-        id: observation.id.as_str().to_owned(),
-    }
 }
 
 /// A value ahead of now is of now, as nothing was measured that has not happened: a clock or a time

@@ -16,6 +16,12 @@ pub(crate) fn is_rewritable(movement: &Movement) -> bool {
     movement.message_id.starts_with(REWRITABLE)
 }
 
+/// The id of the FHIR `Encounter` that a movement was derived from, if any.
+#[must_use]
+pub fn encounter_resource(movement: &Movement) -> Option<&str> {
+    Some(movement.message_id.strip_prefix(REWRITABLE)?.rsplit_once('/')?.0)
+}
+
 /// Where a movement stands among others in canonical order, or where it would stand.
 pub(crate) fn position_of(movements: &[Movement], movement: &Movement) -> Result<usize, usize> {
     movements.binary_search_by(|one| movement_order(one).cmp(&movement_order(movement)))

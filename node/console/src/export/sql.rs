@@ -57,6 +57,16 @@ fn written(answer: &SqlAnswer) -> String {
         let rows = grouped(u64::try_from(answer.rows.len()).unwrap_or(u64::MAX));
         line(vec![cell(&format!("Cut short: only the first {rows} rows, there are more"))]);
     }
+    if !answer.is_fresh {
+        line(vec![cell("Incomplete: the latest acknowledged writes may be missing")]);
+    }
+    for table in &answer.incomplete_tables {
+        line(vec![cell(&format!("Incomplete: rows are missing from {table}, see lake_error"))]);
+    }
+    if answer.groups_left_out > 0 {
+        let groups = grouped(answer.groups_left_out);
+        line(vec![cell(&format!("Incomplete: {groups} small groups are suppressed"))]);
+    }
     text
 }
 

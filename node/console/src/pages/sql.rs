@@ -120,6 +120,9 @@ fn shown(visit: &Visit, answer: &SqlAnswer) -> Markup {
     let title = if is_cut { format!("The first {rows}") } else { rows };
     let more = html! {
         @if is_cut { (tag("warn", "warn", "There are more")) }
+        @if !answer.is_fresh || !answer.incomplete_tables.is_empty() {
+            (tag("warn", "warn", "Incomplete"))
+        }
         form."line tight no-print" method="post" action="/console/sql.csv" {
             (visit.proof())
             input type="hidden" name="q" value=(visit.parameter("q").unwrap_or_default());
@@ -149,6 +152,10 @@ fn shown(visit: &Visit, answer: &SqlAnswer) -> Markup {
                     (grouped(answer.groups_left_out)) " groups of too few people are not shown. "
                 }
                 @if !answer.is_fresh { "What came last may be missing: the history is behind. " }
+                @if !answer.incomplete_tables.is_empty() {
+                    "Rows are missing from " (answer.incomplete_tables.join(", "))
+                    ": see the table lake_error. "
+                }
                 "Read at version " (answer.version) ". "
                 a href=(at_version(visit, answer.version)) { "Ask for the same again" }
             }

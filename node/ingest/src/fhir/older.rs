@@ -71,7 +71,7 @@ fn rows_to_reindex(owner: &EntityId, stored: &StoredResource) -> Vec<Bytes> {
 ///
 /// # Errors
 /// `MED-NODE-001` with a hint when to come again, while rows are being made.
-pub(super) async fn complete(gateway: &Gateway) -> Result<(), ApiError> {
+pub(crate) async fn complete(gateway: &Gateway) -> Result<(), ApiError> {
     if has_all(gateway).await? {
         return Ok(());
     }

@@ -9,7 +9,7 @@ use actors_store::{RangePage, RangeQuery, ReadError, ReadFuture, Snapshot, Versi
 use bytes::Bytes;
 
 /// The newest version that was needed.
-pub(crate) struct RenewedSnapshot {
+pub struct RenewedSnapshot {
     runtime: Runtime,
     current: Mutex<Arc<dyn Snapshot>>,
 }
@@ -19,7 +19,7 @@ impl RenewedSnapshot {
     ///
     /// # Errors
     /// [`SubmitError`] when the store cannot be read.
-    pub(crate) async fn begin(runtime: &Runtime) -> Result<Self, SubmitError> {
+    pub async fn begin(runtime: &Runtime) -> Result<Self, SubmitError> {
         let current = Mutex::new(runtime.snapshot().await?);
         Ok(Self { runtime: runtime.clone(), current })
     }

@@ -12,6 +12,7 @@ use crate::http::proxies::Network;
 use crate::http::request::RequestHead;
 use crate::mllp::Counters;
 use crate::operations::ClusterOperations;
+use crate::reconcile::Job;
 
 /// The address of a node as a client knows it, without a slash at the end.
 pub type OwnUrl = Arc<dyn Fn(&RequestHead) -> String + Send + Sync>;
@@ -77,6 +78,8 @@ pub struct NodeStatus {
     pub import_folder: Option<ImportFolder>,
     /// Paths beside those of this crate.
     pub more_paths: Vec<MorePaths>,
+    /// Reconciles derived data with the journal.
+    pub reconciliation: Job,
     /// Why the node takes no work; `None` when it does.
     waits_for: Arc<watch::Sender<Option<String>>>,
 }
@@ -99,6 +102,7 @@ impl NodeStatus {
             has_pager: false,
             import_folder: None,
             more_paths: Vec::new(),
+            reconciliation: Job::default(),
             waits_for: Arc::new(watch::Sender::new(None)),
         }
     }

@@ -41,11 +41,12 @@ const DESKS: [(&str, &str); 5] = [
     ("/api/v1/authorities", "sources"),
 ];
 /// Paths of desks that only the site has.
-const SITE_DESKS: [(&str, &str); 7] = [
+const SITE_DESKS: [(&str, &str); 8] = [
     ("/api/v1/accounts", "accounts"),
     ("/api/v1/nodes", "cluster"),
     ("/api/v1/shards", "cluster"),
     ("/api/v1/control", "cluster"),
+    ("/api/v1/reconcile", "cluster"),
     ("/api/v1/policies", "policies"),
     ("/api/v1/tenants", "tenants"),
     ("/metrics", "metrics"),

@@ -28,6 +28,10 @@ impl Owed {
         self.since = Some(self.since.map_or(since, |known| known.min(since)));
     }
 
+    pub(crate) const fn since(&self) -> Option<Timestamp> {
+        self.since
+    }
+
     /// Since when the census is told now. Of long ago it is told once a while: messages about the
     /// past come in thousands, and each changes all hours that follow.
     pub(crate) fn take(&mut self, now: Timestamp) -> Option<Timestamp> {
@@ -61,20 +65,21 @@ pub(crate) fn changed_since(event: &FacilityEvent) -> Option<Timestamp> {
     }
 }
 
-/// The census of each full hour since a time.
+/// The census of each full hour since a time, and whether [`CENSUS_ROWS_MAX`] allowed all of them.
 pub(crate) fn hours(
     (names, facility): (&Names, &EntityId),
     state: &FacilityState,
     (since, now): (Timestamp, Timestamp),
     version: i64,
-) -> Vec<Row> {
+) -> (Vec<Row>, bool) {
     let since = state.left_until.map_or(since, |left| since.max(left));
     let hour = |at: Timestamp| at.unix_micros().div_euclid(MICROS_PER_HOUR);
     let units: BTreeSet<&str> = state.beds.keys().map(|bed| bed.ward.as_str()).collect();
     let hours_max = CENSUS_ROWS_MAX / i64::try_from(units.len().max(1)).unwrap_or(i64::MAX);
     let (last, first) = (hour(now), hour(since) + 1);
+    let is_complete = first >= last.saturating_sub(hours_max);
     let first = first.max(last.saturating_sub(hours_max));
-    let Ok(points) = usize::try_from(last + 1 - first) else { return Vec::new() };
+    let Ok(points) = usize::try_from(last + 1 - first) else { return (Vec::new(), true) };
     let from = Timestamp::from_unix_micros(first * MICROS_PER_HOUR);
     let series = Series { from, step_micros: MICROS_PER_HOUR, points };
     let board = board(Site(facility), state);
@@ -104,5 +109,5 @@ pub(crate) fn hours(
             });
         }
     }
-    rows
+    (rows, is_complete)
 }

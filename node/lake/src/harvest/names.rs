@@ -9,6 +9,22 @@ use schema_types::ids::EntityId;
 /// Bytes of a key of a person that are shown.
 const SHOWN_BYTES: usize = 12;
 
+/// The leading bits of a row key that identify the partition of the row's owner.
+const PARTITION_BITS: u32 = 10;
+/// The number of partitions.
+pub(crate) const PARTITIONS: u16 = 1 << PARTITION_BITS;
+
+/// The partition of an entity, from its name in the lake.
+pub(crate) fn partition(owner: &str) -> u16 {
+    let leading = owner.get(..4).and_then(|digits| u16::from_str_radix(digits, 16).ok());
+    leading.unwrap_or(0) >> (u16::BITS - PARTITION_BITS)
+}
+
+/// The partition of a key from [`Names::owned_row`].
+pub(crate) fn partition_of_row(key: i64) -> u16 {
+    u16::try_from(key.cast_unsigned() >> (u64::BITS - PARTITION_BITS)).unwrap_or(0)
+}
+
 /// Makes names.
 #[derive(Clone)]
 pub(crate) struct Names(Key);
@@ -44,6 +60,14 @@ impl Names {
     pub(crate) fn row(&self, parts: &[&str]) -> i64 {
         let digest = self.digest(parts);
         i64::from_le_bytes(*digest.first_chunk().unwrap_or(&[0; 8]))
+    }
+
+    /// The key of a row that is derived from the journal of `owner`, a name from
+    /// [`Names::entity`]. It starts with the owner's partition, so that reconciliation can compare
+    /// the lake one partition at a time.
+    pub(crate) fn owned_row(&self, owner: &str, parts: &[&str]) -> i64 {
+        let low = self.row(&[&[owner], parts].concat()).cast_unsigned() >> PARTITION_BITS;
+        (u64::from(partition(owner)) << (u64::BITS - PARTITION_BITS) | low).cast_signed()
     }
 
     /// The key under which a person, a device or a stay is known.

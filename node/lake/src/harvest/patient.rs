@@ -17,9 +17,12 @@ use schema_types::time::Timestamp;
 use serde_json::json;
 
 use super::names::Names;
-use super::places::{Whereabouts, visits};
+use super::places::{Whereabouts, is_deleted, visits};
 use super::population::{birth_day, postal_code};
 use super::records::Joined;
+use super::revision::Revision;
+use crate::limits::JOINED_RECORDS_MAX;
+use crate::rejected::{LAKE_ERROR, Rejection, Source};
 use crate::rows::{Cell, Day, Row};
 use crate::table::TableChange;
 
@@ -77,7 +80,7 @@ const fn finality(status: ObservationStatus) -> &'static str {
 
 /// The name of the row of a record in the table `person`.
 pub(crate) fn record_row(names: &Names, record: &str) -> i64 {
-    names.row(&[record, "record"])
+    names.owned_row(record, &["record"])
 }
 
 impl Writer<'_> {
@@ -92,6 +95,10 @@ impl Writer<'_> {
         cells.push(Cell::Whole(self.version));
         let patient = Arc::clone(&self.whereabouts.patient);
         self.table(table).rows.push(Row { day, key, order, patient, cells });
+    }
+
+    fn row_key(&self, parts: &[&str]) -> i64 {
+        self.names.owned_row(&self.whereabouts.patient, parts)
     }
 
     /// The key under which a stay is known.
@@ -138,9 +145,18 @@ impl Writer<'_> {
             Cell::text(registration),
             Cell::text(merged_into.as_deref().unwrap_or_default()),
         ];
-        let key = self.names.row(&[&self.whereabouts.patient, "person"]);
+        let key = self.row_key(&["person"]);
         self.push("patient", (Day::default(), key, order), cells);
         self.records(state, joined, order);
+        let (key, patient) = (self.row_key(&["merges"]), Arc::clone(&self.whereabouts.patient));
+        if joined.is_truncated {
+            let reason = format!("more than {JOINED_RECORDS_MAX} records are merged into this one");
+            let rejection = Rejection::new("person", Source::Record, reason);
+            let row = rejection.into_row((key, order), patient, self.version);
+            self.table(LAKE_ERROR).rows.push(row);
+        } else {
+            self.table(LAKE_ERROR).gone.push((key, order));
+        }
     }
 
     /// The person without a name, and the records that are about them through this one.
@@ -183,7 +199,12 @@ impl Writer<'_> {
     /// A stay with its places.
     pub(crate) fn stay(&mut self, name: &str, state: &PatientState, order: u64) {
         let found = state.encounters.iter().find(|(id, _)| id.as_str() == name);
-        let Some((id, stay)) = found else { return };
+        let key = self.row_key(&["encounter", name]);
+        let Some((id, stay)) = found.filter(|(_, stay)| !is_deleted(&stay.movements, state)) else {
+            self.table("encounter").gone.push((key, order));
+            self.table("stay").gone.push((key, order));
+            return;
+        };
         let places = visits(id, &stay.movements);
         let began_at = places.first().map(|visit| visit.from).or(stay.started_at);
         let named = stay.movements.iter().rev().find_map(|one| one.location.as_ref());
@@ -191,7 +212,6 @@ impl Writer<'_> {
         let first = stay.movements.iter().map(|one| one.at).min();
         let day = Day::of(stay.started_at.or(began_at).or(first).unwrap_or_default());
         let encounter = self.encounter_key(name);
-        let key = self.names.row(&[&encounter]);
         let cells = vec![
             Cell::text(&*encounter),
             Cell::text(stay.class.label()),
@@ -223,7 +243,7 @@ impl Writer<'_> {
     /// An observation.
     pub(crate) fn observation(&mut self, one: &Observation, (at, order): (Timestamp, u64)) {
         let whereabouts = self.whereabouts;
-        let key = self.names.row(&[&whereabouts.patient, one.id.as_str()]);
+        let key = self.row_key(&[one.id.as_str()]);
         let visit = whereabouts.at(one.effective_at, one.encounter.as_ref());
         let stay = one.encounter.as_ref().or_else(|| visit.map(|visit| &visit.encounter));
         let stay = stay.map(|stay| self.encounter_key(stay.as_str()));
@@ -267,9 +287,24 @@ impl Writer<'_> {
         // The earlier statement can be of another day, where there can be one.
         let may_move = match one.status {
             ObservationStatus::Corrected | ObservationStatus::Withdrawn => true,
-            ObservationStatus::Preliminary | ObservationStatus::Final => one.measured.is_none(),
+            ObservationStatus::Preliminary | ObservationStatus::Final => {
+                one.measured.is_none() || one.category == "laboratory"
+            }
         };
         if may_move {
+            self.table("observation").moved.insert(key);
+        }
+    }
+
+    /// Applies a new version of an Observation resource: the values that it no longer has are
+    /// removed, and the others may have moved to another day.
+    pub(crate) fn revision(&mut self, revision: &Revision) {
+        for id in &revision.removed {
+            let key = self.row_key(&[id]);
+            self.table("observation").gone.push((key, revision.order));
+        }
+        for id in &revision.retained {
+            let key = self.row_key(&[id]);
             self.table("observation").moved.insert(key);
         }
     }
@@ -289,7 +324,7 @@ impl Writer<'_> {
             Cell::Flag(score.complete),
         ];
         let which = format!("{order}.{number_in}");
-        let key = self.names.row(&[&self.whereabouts.patient, "score", &which]);
+        let key = self.row_key(&["score", &which]);
         self.push("fact_score", (Day::of(score.as_of), key, order), cells);
     }
 
@@ -323,7 +358,7 @@ impl Writer<'_> {
             Cell::Whole(alert.suppressed.into()),
             Cell::count(alert.calls.len()),
         ];
-        let key = self.names.row(&[&self.whereabouts.patient, "alert", alert.id.as_str()]);
+        let key = self.row_key(&["alert", alert.id.as_str()]);
         self.push("fact_alert", (Day::of(alert.raised_at), key, order), cells);
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actors_core::stay::fold_stay;
-use schema_types::clinical::{EncounterClass, Location, Movement};
+use actors_patient::evolve::encounter_resource;
+use schema_types::clinical::{EncounterClass, Location, Movement, ResourceKey};
 use schema_types::ids::EncounterId;
 use schema_types::patient::{EncounterStatus, PatientState};
 use schema_types::time::Timestamp;
@@ -49,9 +50,21 @@ pub(crate) fn visits(encounter: &EncounterId, movements: &[Movement]) -> Vec<Vis
     visits
 }
 
+/// Whether a stay is known only from Encounter resources that were deleted, or moved to another
+/// patient.
+pub(crate) fn is_deleted(movements: &[Movement], state: &PatientState) -> bool {
+    let is_of_deleted = |movement: &Movement| {
+        encounter_resource(movement).is_some_and(|id| {
+            let key = ResourceKey { resource_type: "Encounter".to_owned(), id: id.to_owned() };
+            state.resources.get(&key).is_some_and(|meta| meta.deleted)
+        })
+    };
+    !movements.is_empty() && movements.iter().all(is_of_deleted)
+}
+
 impl Whereabouts {
     pub(crate) fn of(patient: Arc<str>, state: &PatientState) -> Self {
-        let stays = state.encounters.iter();
+        let stays = state.encounters.iter().filter(|(_, stay)| !is_deleted(&stay.movements, state));
         let visits = stays.flat_map(|(name, stay)| visits(name, &stay.movements)).collect();
         Self { patient, visits }
     }

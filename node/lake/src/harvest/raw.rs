@@ -23,11 +23,17 @@ pub(super) struct Sealer {
     keys: BTreeMap<EntityId, LessSafeKey>,
     /// Bytes of the messages in the batch that is being made.
     pub(super) bytes: usize,
+    /// Whether rows get an empty payload, because they are only compared.
+    pub(super) omits_payloads: bool,
     /// Several commands of one message name it.
     known: BTreeSet<(EntityId, MessageDigest)>,
 }
 
 impl Sealer {
+    pub(super) fn without_payloads() -> Self {
+        Self { omits_payloads: true, ..Self::default() }
+    }
+
     pub(super) fn forget(&mut self, patient: &EntityId) {
         self.keys.remove(patient);
     }
@@ -42,6 +48,10 @@ fn seal(key: &LessSafeKey, rng: &dyn Rng, mut message: Vec<u8>) -> Option<Vec<u8
     let mut sealed = nonce.to_vec();
     sealed.append(&mut message);
     Some(sealed)
+}
+
+fn unsealable() -> SubmitError {
+    SubmitError::Damaged { place: "encryption key of a patient's messages".to_owned() }
 }
 
 /// What a message is written in, by how it begins.
@@ -91,26 +101,17 @@ impl Harvester {
             return Ok(None);
         }
         let Some(message) = archived(snapshot, patient, digest).await? else { return Ok(None) };
-        self.sealer.bytes = self.sealer.bytes.saturating_add(message.len());
-        if !self.sealer.keys.contains_key(patient) {
-            let (runtime, rng) = (&self.gateway.runtime, &*self.gateway.rng);
-            let secret = secrets::of_entity(runtime, rng, (patient, SECRET)).await?;
-            let Ok(key) = UnboundKey::new(&AES_256_GCM, &secret) else { return Ok(None) };
-            if self.sealer.keys.len() >= WHEREABOUTS_HELD_MAX {
-                self.sealer.keys.pop_first();
-            }
-            self.sealer.keys.insert(patient.clone(), LessSafeKey::new(key));
-        }
         let format = format(&message);
-        let key = self.sealer.keys.get(patient);
-        let sealed = key.and_then(|key| seal(key, &*self.gateway.rng, message));
-        let Some(sealed) = sealed else { return Ok(None) };
-        let sha256 = hex::encode(digest.0);
+        let sealed = match self.sealer.omits_payloads {
+            true => Vec::new(),
+            false => self.encrypt(patient, message).await?,
+        };
+        let (sha256, owner) = (hex::encode(digest.0), self.names.entity(patient));
         Ok(Some(Row {
             day: Day::of(record.recorded_at),
-            key: self.names.row(&[patient.key(), "message", &sha256]),
+            key: self.names.owned_row(&owner, &["message", &sha256]),
             order: record.sequence,
-            patient: self.names.entity(patient),
+            patient: owner,
             cells: vec![
                 Cell::Instant(record.recorded_at),
                 Cell::text(record.source.as_str()),
@@ -121,5 +122,24 @@ impl Harvester {
                 Cell::Whole(version),
             ],
         }))
+    }
+
+    async fn encrypt(
+        &mut self,
+        patient: &EntityId,
+        message: Vec<u8>,
+    ) -> Result<Vec<u8>, SubmitError> {
+        self.sealer.bytes = self.sealer.bytes.saturating_add(message.len());
+        if !self.sealer.keys.contains_key(patient) {
+            let (runtime, rng) = (&self.gateway.runtime, &*self.gateway.rng);
+            let secret = secrets::of_entity(runtime, rng, (patient, SECRET)).await?;
+            let key = UnboundKey::new(&AES_256_GCM, &secret).map_err(|_| unsealable())?;
+            if self.sealer.keys.len() >= WHEREABOUTS_HELD_MAX {
+                self.sealer.keys.pop_first();
+            }
+            self.sealer.keys.insert(patient.clone(), LessSafeKey::new(key));
+        }
+        let key = self.sealer.keys.get(patient);
+        key.and_then(|key| seal(key, &*self.gateway.rng, message)).ok_or_else(unsealable)
     }
 }

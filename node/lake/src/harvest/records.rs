@@ -20,6 +20,8 @@ pub(super) struct Joined {
     pub(super) into: Option<Arc<str>>,
     /// The keys of all records that were merged into this one, or into such.
     pub(super) others: BTreeSet<Arc<str>>,
+    /// Whether there are more than [`JOINED_RECORDS_MAX`] of them.
+    pub(super) is_truncated: bool,
 }
 
 impl Harvester {
@@ -40,7 +42,7 @@ impl Harvester {
         let mut waiting: VecDeque<EntityId> = state.links.keys().cloned().collect();
         while let Some(other) = waiting.pop_front() {
             if joined.others.len() >= JOINED_RECORDS_MAX {
-                tracing::warn!("a person has more merged records than the lake follows");
+                joined.is_truncated = true;
                 break;
             }
             if joined.others.insert(self.names.entity(&other)) {

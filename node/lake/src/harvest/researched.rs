@@ -7,7 +7,6 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use node_ingest::gateway::Gateway;
 use node_ingest::resources;
@@ -15,6 +14,7 @@ use schema_views::omop::{Context, Mapped, Mapper, Resources};
 use serde_json::Value;
 
 use super::patient::Changes;
+use crate::error::LakeError;
 use crate::omop;
 use crate::rows::{Day, Row};
 
@@ -47,31 +47,32 @@ impl Others {
     }
 }
 
-/// The rows of a resource with what others say.
+/// The rows of a resource with what others say, and whether every reference could be followed
+/// within the limits.
 pub(super) async fn mapped(
     mapper: &Mapper,
     (gateway, snapshot): (&Gateway, &dyn Snapshot),
     resource: &Value,
-) -> Result<Mapped, SubmitError> {
+) -> Result<(Mapped, bool), LakeError> {
     let mut others = Others::default();
-    for round in 1.. {
+    let mut round = 0;
+    loop {
+        round += 1;
         let mapped = others.map(mapper, resource);
         let missing = std::mem::take(others.missing.get_mut());
         if missing.is_empty() || round >= ROUNDS_MAX || others.known.len() >= ASKED_MAX {
-            return Ok(mapped);
+            return Ok((mapped, missing.is_empty()));
         }
         for reference in missing {
             let found = match reference.split_once('/') {
                 Some((of, id)) if !of.is_empty() && !id.contains('/') => {
-                    // One that cannot be read says nothing.
-                    resources::anywhere(gateway, snapshot, (of, id)).await.ok().flatten()
+                    resources::anywhere(gateway, snapshot, (of, id)).await?
                 }
                 _ => None,
             };
             others.known.insert(reference, found);
         }
     }
-    Ok(Mapped::default())
 }
 
 /// What a resource is in the tables from now on.

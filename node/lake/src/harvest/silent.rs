@@ -27,10 +27,8 @@ const ENDING: &str = ".trees";
 
 /// The models in a folder of the site. What is none is told in the log and left out.
 pub(super) fn models(folder: Option<&Files>) -> Vec<Model> {
-    let names = folder.and_then(|files| files.list("").ok()).into_iter().flatten();
     let mut found = Vec::new();
-    for name in names.filter(|name| name.ends_with(ENDING)) {
-        let Some(Ok(Some(bytes))) = folder.map(|files| files.get(&name)) else { continue };
+    for (name, bytes) in folder.into_iter().flat_map(|files| files.read_all(ENDING)) {
         match Model::read(&bytes) {
             Ok(model) => found.push(model),
             Err(error) => {

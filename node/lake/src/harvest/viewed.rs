@@ -3,18 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use node_ingest::resources;
 use schema_types::clinical::{ResourceKey, ResourceMeta};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::patient::PatientEvent;
 use schema_views::omop::Mapped;
+use serde_json::Value;
 
 use super::patient::Changes;
 use super::{Harvester, researched};
+use crate::error::LakeError;
 use crate::omop;
+use crate::rejected::{LAKE_ERROR, Rejection, Source};
 use crate::rows::{Cell, Day, Row};
+use crate::views::ViewTable;
 
 /// The column of views that names a patient.
 const PATIENT_ID: &str = "patient_id";
@@ -49,81 +52,142 @@ impl Touched {
             }
         } else if let PatientEvent::DemographicsStated { stated_at, .. } = event {
             self.0.insert(key("Patient", patient.key()), (order, Day::of(*stated_at)));
+        } else if let PatientEvent::LinkAdded { at, .. } | PatientEvent::LinkRemoved { at, .. } =
+            event
+        {
+            self.0.insert(key("Patient", patient.key()), (order, Day::of(*at)));
         }
     }
 }
 
+/// The values that all rows of one resource share.
+struct Target<'a> {
+    owner: &'a EntityId,
+    resource: &'a ResourceKey,
+    patient: &'a Arc<str>,
+    row_key: i64,
+    order: u64,
+    day: Day,
+    version: i64,
+}
+
 impl Harvester {
-    /// Whether a view is made of a type.
-    pub(super) fn is_viewed(&self, resource_type: &str) -> bool {
-        self.views.iter().any(|view| view.resource() == resource_type)
+    /// The tables that are derived from a resource type.
+    fn tables_of(&self, resource_type: &str) -> Vec<String> {
+        let views = self.views.iter().filter(|view| view.resource() == resource_type);
+        let omop = omop::of_type(resource_type).iter().filter(|_| self.omop.is_some());
+        views.map(|view| view.shape.name.clone()).chain(omop.map(|name| omop::name(name))).collect()
     }
 
-    /// Writes the rows of resources that changed.
+    /// Replaces the rows of resources that changed. Each resource gets its rows or a row in
+    /// `lake_error`; any other failure fails the batch (LOSS-1).
     pub(super) async fn view(
         &self,
         snapshot: &dyn Snapshot,
         (owner, touched): (&EntityId, Touched),
         (version, changes): (i64, &mut Changes),
-    ) -> Result<(), SubmitError> {
+    ) -> Result<(), LakeError> {
+        let name = self.names.entity(owner);
         let patient: Arc<str> = match owner.kind() {
-            EntityKind::Patient => self.names.entity(owner),
+            EntityKind::Patient => Arc::clone(&name),
             EntityKind::Device | EntityKind::Facility => Arc::from(""),
         };
-        for (key, (order, day)) in touched.0 {
-            let is_researched =
-                self.omop.is_some() && !omop::of_type(&key.resource_type).is_empty();
-            if !self.is_viewed(&key.resource_type) && !is_researched {
+        for (resource, (order, day)) in &touched.0 {
+            let (ResourceKey { resource_type, id }, order, day) = (resource, *order, *day);
+            let tables = self.tables_of(resource_type);
+            if tables.is_empty() {
                 continue;
             }
-            let name = (key.resource_type.as_str(), key.id.as_str());
-            let resource = match resources::current(&self.gateway, snapshot, owner, name).await {
-                Ok(resource) => resource,
-                Err(error) => {
-                    tracing::warn!(code = %error.code, "a resource is missing in the views");
-                    continue;
+            let row_key = self.names.owned_row(&name, &[owner.kind().name(), resource_type, id]);
+            let target =
+                Target { owner, resource, patient: &patient, row_key, order, day, version };
+            let rejections = match self.resource_rows(snapshot, &target, changes).await {
+                Err(error) if error.is_corrupt_source() => {
+                    let reject =
+                        |table: &String| Rejection::corrupt(table, Source::Resource, &error);
+                    tables.iter().map(reject).collect()
                 }
+                result => result?,
             };
-            let row_key = self.names.row(&[owner.key(), name.0, name.1]);
-            if let Some(mapper) = self.omop.as_ref().filter(|_| is_researched) {
-                let mapped = match &resource {
-                    Some(resource) => {
-                        let means = (&self.gateway, snapshot);
-                        Box::pin(researched::mapped(mapper, means, resource)).await?
-                    }
-                    None => Mapped::default(),
-                };
-                let place = (row_key, order, day);
-                researched::tell((name.0, mapped), place, (&patient, version), changes);
+            let errors = changes.entry(LAKE_ERROR.to_owned()).or_default();
+            if rejections.is_empty() {
+                errors.gone.push((row_key, order));
             }
-            let tenant = owner.tenant().as_str();
-            for view in self.views.iter().filter(|view| view.resource() == name.0) {
-                let rows = match resource.as_ref().map(|resource| view.rows(resource)) {
-                    Some(Ok(rows)) => rows,
-                    Some(Err(error)) => {
-                        let view = &view.shape.name;
-                        tracing::warn!(%view, %error, "a resource gives no rows in a view");
-                        Vec::new()
-                    }
-                    None => Vec::new(),
-                };
-                let change = changes.entry(view.shape.name.clone()).or_default();
-                change.moved.insert(row_key);
-                if rows.is_empty() {
-                    change.gone.push((row_key, order));
-                }
-                let named = view.shape.columns.iter().position(|column| column.name == PATIENT_ID);
-                change.rows.extend(rows.into_iter().map(|mut cells| {
-                    // A member of a group is told under their own key, whoever has the group.
-                    let patient = match named.and_then(|at| cells.get(at)) {
-                        Some(Cell::Text(id)) if patient.is_empty() => self.names.key(&[tenant, id]),
-                        _ => Arc::clone(&patient),
-                    };
-                    cells.push(Cell::Whole(version));
-                    Row { day, key: row_key, order, patient, cells }
-                }));
-            }
+            errors.rows.extend(rejections.into_iter().map(|rejection| {
+                let rejection =
+                    Rejection { resource: format!("{resource_type}/{id}"), ..rejection };
+                rejection.into_row((row_key, order), Arc::clone(&patient), version)
+            }));
         }
         Ok(())
+    }
+
+    /// Adds the rows of a resource to `changes`, and returns what could not be converted.
+    async fn resource_rows(
+        &self,
+        snapshot: &dyn Snapshot,
+        target: &Target<'_>,
+        changes: &mut Changes,
+    ) -> Result<Vec<Rejection>, LakeError> {
+        let name = (target.resource.resource_type.as_str(), target.resource.id.as_str());
+        let resource = resources::current(&self.gateway, snapshot, target.owner, name).await?;
+        let mut rejections = Vec::new();
+        if let Some(mapper) = self.omop.as_ref().filter(|_| !omop::of_type(name.0).is_empty()) {
+            let (mapped, is_complete) = match &resource {
+                Some(resource) => {
+                    let means = (&self.gateway, snapshot);
+                    Box::pin(researched::mapped(mapper, means, resource)).await?
+                }
+                None => (Mapped::default(), true),
+            };
+            let tables = omop::of_type(name.0).iter().filter(|_| !is_complete);
+            rejections.extend(tables.map(|table| {
+                let reason = "the mapping needs too many referenced resources".to_owned();
+                Rejection::new(&omop::name(table), Source::Resource, reason)
+            }));
+            let place = (target.row_key, target.order, target.day);
+            researched::tell((name.0, mapped), place, (target.patient, target.version), changes);
+        }
+        for view in self.views.iter().filter(|view| view.resource() == name.0) {
+            if let Some(reason) = self.view_rows(view, resource.as_ref(), target, changes) {
+                rejections.push(Rejection::new(&view.shape.name, Source::Resource, reason));
+            }
+        }
+        Ok(rejections)
+    }
+
+    /// Adds the rows of a resource in one view. Returns the reason if they are incomplete.
+    fn view_rows(
+        &self,
+        view: &ViewTable,
+        resource: Option<&Value>,
+        target: &Target<'_>,
+        changes: &mut Changes,
+    ) -> Option<String> {
+        let Target { row_key, order, day, version, .. } = *target;
+        let (rows, reason) = match resource.map(|resource| view.convert(resource)) {
+            Some(Ok((rows, column))) => {
+                (rows, column.map(|name| format!("a value does not fit the type of column {name}")))
+            }
+            Some(Err(error)) => (Vec::new(), Some(error.to_string())),
+            None => (Vec::new(), None),
+        };
+        let change = changes.entry(view.shape.name.clone()).or_default();
+        change.moved.insert(row_key);
+        if rows.is_empty() {
+            change.gone.push((row_key, order));
+        }
+        let tenant = target.owner.tenant().as_str();
+        let named = view.shape.columns.iter().position(|column| column.name == PATIENT_ID);
+        change.rows.extend(rows.into_iter().map(|mut cells| {
+            // A member of a group is told under their own key, whoever has the group.
+            let patient = match named.and_then(|at| cells.get(at)) {
+                Some(Cell::Text(id)) if target.patient.is_empty() => self.names.key(&[tenant, id]),
+                _ => Arc::clone(target.patient),
+            };
+            cells.push(Cell::Whole(version));
+            Row { day, key: row_key, order, patient, cells }
+        }));
+        reason
     }
 }

@@ -64,6 +64,9 @@ pub struct Answer {
     pub is_cut: bool,
     /// Groups that are not shown because they are of too few people.
     pub groups_left_out: u64,
+    /// Tables of the query that lack rows according to `lake_error`.
+    #[serde(default)]
+    pub incomplete_tables: Vec<String>,
 }
 
 /// A column of an answer.

@@ -105,6 +105,7 @@ async fn look(
         truncated: answer.is_cut,
         groups_left_out: answer.groups_left_out,
         is_fresh,
+        incomplete_tables: answer.incomplete_tables,
     })
 }
 

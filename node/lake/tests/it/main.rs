@@ -2,6 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
 
+mod complete;
 mod copy;
+mod reconcile;
 mod research;
 mod tables;
+mod world;

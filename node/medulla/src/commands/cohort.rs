@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use clap::Subcommand;
 use hyper::Method;
+use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use super::measure::nameless;
@@ -171,6 +172,12 @@ async fn members(api: &Api, question: &str) -> Result<(BTreeSet<String>, Value),
             asked["version"] = version;
         }
         let answer = api.post("/api/v1/sql".to_owned(), &asked).await.map_err(refused)?;
+        // A cohort is stored, so a warning would not accompany its use.
+        let behind = (answer["is_fresh"] == false).then(|| super::sql::BEHIND.to_owned());
+        if let Some(message) = behind.or_else(|| super::sql::incomplete_tables(&answer).next()) {
+            let code = Some(ErrorCode::Inconsistent.as_str().to_owned());
+            return Err(Failure::Failed { code, message });
+        }
         let rows = answer["rows"].as_array().into_iter().flatten();
         found.extend(rows.filter_map(|row| row[0].as_str().map(str::to_owned)));
         version = answer["version"].clone();

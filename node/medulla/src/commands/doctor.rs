@@ -1,4 +1,7 @@
 //! `medulla doctor`: what is wrong with a data directory that no node uses, and what to do.
+//! `--reconcile` also checks derived data, and works on a running node too.
+
+mod reconcile;
 
 use std::path::PathBuf;
 
@@ -12,20 +15,31 @@ use super::keys::RootKeyArguments;
 use crate::failure::Failure;
 use crate::screen::{Colour, Screen};
 
-/// Check a data directory that no node uses, and say what to do
+/// Check a stopped data directory, or reconcile search index, lake and images with the journal
 #[derive(Debug, Clone, clap::Args)]
-#[command(after_help = "Example:\n  medulla doctor --data ./medulla-data")]
+#[command(after_help = "Example:\n  medulla doctor --data ./medulla-data\n  \
+    medulla doctor --reconcile --to http://127.0.0.1:8080\n  \
+    medulla doctor --reconcile --dry-run --data ./medulla-data\n\n\
+    Exits with 0 if no problem remains, and with 1 if one does or a check could not be completed.")]
 pub(crate) struct DoctorArguments {
-    /// The data directory
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    /// The data directory of a node that is not running
+    #[arg(long, value_name = "DIR", required_unless_present = "reconcile")]
+    data: Option<PathBuf>,
     #[command(flatten)]
     root_key: RootKeyArguments,
+    #[command(flatten)]
+    options: reconcile::ReconcileArguments,
 }
 
 /// Runs the command.
 pub(crate) async fn run(arguments: DoctorArguments, screen: Screen) -> Result<(), Failure> {
-    let data = arguments.data;
+    let data = match arguments.data {
+        Some(data) if !arguments.options.reconcile => data,
+        data => {
+            let directory = (data, arguments.root_key);
+            return Box::pin(reconcile::run(arguments.options, directory, screen)).await;
+        }
+    };
     let checked = offline::check(&arguments.root_key.directory(&data)?).await;
     let (mut problems, mut advice) = (Vec::new(), Vec::new());
     let (mut report, mut folder) = (None, String::new());

@@ -221,6 +221,7 @@ pub(super) struct Told {
     left_out: u64,
     is_cut: bool,
     is_behind: bool,
+    warnings: std::collections::BTreeSet<String>,
     pub(super) version: Value,
 }
 
@@ -229,6 +230,7 @@ impl Told {
         self.left_out += answer["groups_left_out"].as_u64().unwrap_or(0);
         self.is_cut |= answer["truncated"] == true;
         self.is_behind |= answer["is_fresh"] == false;
+        self.warnings.extend(super::sql::incomplete_tables(answer));
         self.version = answer["version"].clone();
     }
 
@@ -239,6 +241,7 @@ impl Told {
         if self.is_behind {
             screen.note("the lake is behind: what came last may be missing");
         }
+        self.warnings.iter().for_each(|warning| screen.note(warning));
     }
 }
 

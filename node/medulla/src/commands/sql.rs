@@ -1,5 +1,6 @@
 //! `medulla sql`: questions in SQL over the history of a node.
 
+use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use super::words::plain;
@@ -15,6 +16,7 @@ use crate::screen::{Screen, Table};
     Tables: patient, person, encounter, stay, observation, fact_score, fact_alert,\n\
     fact_census_hour, access, model_result, view_NAME for each view, and measure_NAME('2026')\n\
     and registry_NAME('2026'). All that was acknowledged is in the answer.\n\
+    Exits with 1 if the result is truncated or the lake is behind.\n\
     For live values see `medulla query`."
 )]
 pub(crate) struct SqlArguments {
@@ -40,7 +42,32 @@ pub(crate) async fn run(arguments: SqlArguments, screen: Screen) -> Result<(), F
         show(&screen, &answer);
     }
     screen.result(&answer);
-    Ok(())
+    let left_out = answer["groups_left_out"].as_u64().unwrap_or(0);
+    if left_out > 0 {
+        screen.note(format!("{left_out} groups of too few people are not shown"));
+    }
+    incomplete_tables(&answer).for_each(|warning| screen.note(warning));
+    let problem = if answer["truncated"] == true {
+        format!(
+            "{}: the result is truncated; add a LIMIT, filter or aggregate",
+            ErrorCode::QueryLimit
+        )
+    } else if answer["is_fresh"] == false {
+        format!("{}: {BEHIND}", ErrorCode::Inconsistent)
+    } else {
+        return Ok(());
+    };
+    screen.note(problem);
+    Err(Failure::Checked)
+}
+
+/// The reason why a result that is not fresh is an error.
+pub(super) const BEHIND: &str = "the lake has not caught up with acknowledged writes; retry later";
+
+/// A warning for each table of a result that lacks rows.
+pub(super) fn incomplete_tables(answer: &Value) -> impl Iterator<Item = String> {
+    let tables = answer["incomplete_tables"].as_array().into_iter().flatten();
+    tables.map(|table| format!("rows are missing from {}: see lake_error", plain(table)))
 }
 
 fn show(screen: &Screen, answer: &Value) {
@@ -55,11 +82,4 @@ fn show(screen: &Screen, answer: &Value) {
     table.print(screen);
     let more = if answer["truncated"] == true { " (there are more)" } else { "" };
     screen.say(format!("{} rows{more}, at version {}", rows.len(), answer["version"]));
-    let left_out = answer["groups_left_out"].as_u64().unwrap_or(0);
-    if left_out > 0 {
-        screen.note(format!("{left_out} groups of too few people are not shown"));
-    }
-    if answer["is_fresh"] == false {
-        screen.note("the lake is behind: what came last may be missing");
-    }
 }

@@ -12,6 +12,7 @@ mod live;
 mod metrics;
 mod paging;
 mod populations;
+mod reconcile;
 mod restoring;
 mod secured;
 

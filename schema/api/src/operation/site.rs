@@ -6,6 +6,7 @@ use crate::cluster::{
     PolicyRequest, PolicyTrial, Shard, ShardList, SplitRequest, StepRequest, TenantList,
     TenantRequest,
 };
+use crate::reconcile::{ReconcileRequest, Reconciliation};
 use crate::value::{BetweenNodes, Document};
 
 pub(super) const SITE: &[Operation] = &[
@@ -86,6 +87,18 @@ pub(super) const SITE: &[Operation] = &[
         "/api/v1/control",
         "showControl",
         "Returns the control plane: leader, voters, recent events, and why nothing moves.",
+        &[],
+    ),
+    post::<Reconciliation>(
+        "/api/v1/reconcile",
+        "startReconciliation",
+        "Starts comparing search index, lake and image archive with the journal.",
+        json::<ReconcileRequest>(r#"{"repair": true}"#),
+    ),
+    get::<Reconciliation>(
+        "/api/v1/reconcile",
+        "showReconciliation",
+        "Returns the progress or result of this node's latest reconciliation.",
         &[],
     ),
     get::<PolicyList>(

@@ -14,7 +14,7 @@ use crate::tables;
 use crate::views;
 
 /// What a row is in tables that no view makes.
-const ROWS: [(&str, &str); 11] = [
+const ROWS: [(&str, &str); 12] = [
     ("patient", "A person, with identifiers, name and birth date"),
     ("encounter", "A stay or visit"),
     ("stay", "The time in one place of a stay"),
@@ -26,6 +26,7 @@ const ROWS: [(&str, &str); 11] = [
     ("access", "A record of the audit log"),
     ("raw_message", "A message as it came, sealed"),
     ("model_result", "An hour of a patient in a bed, by learned models on trial"),
+    ("lake_error", "A record or resource whose rows are missing from a table, with the reason"),
 ];
 
 /// The handler.

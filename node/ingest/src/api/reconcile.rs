@@ -1,0 +1,32 @@
+//! `/api/v1/reconcile`: starts a reconciliation and reports on it. Access is checked as for all
+//! cluster operations, before the request is routed.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::Response;
+use schema_api::reconcile::{ReconcileRequest, Reconciliation};
+
+use super::access::posted;
+use crate::error::ApiError;
+use crate::http::answer::{ApiResult, finish};
+use crate::http::app::{App, AppState};
+use crate::http::request::RequestHead;
+
+/// `GET /api/v1/reconcile`.
+pub(crate) async fn get_status(State(app): AppState, asked: RequestHead) -> Response {
+    finish(asked.only(&[]).map(|()| app.status.reconciliation.report()))
+}
+
+/// `POST /api/v1/reconcile`.
+pub(crate) async fn post_start(State(app): AppState, asked: RequestHead, body: Body) -> Response {
+    finish(Box::pin(start(&app, &asked, body)).await)
+}
+
+async fn start(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<Reconciliation> {
+    asked.only(&[])?;
+    let request: ReconcileRequest = serde_json::from_value(posted(app, asked, body).await?.body)
+        .map_err(|_| ApiError::bad_request(r#"expected {"repair": true} or {"repair": false}"#))?;
+    app.status.reconciliation.start(&app.gateway, &asked.caller, request.repair).await
+}

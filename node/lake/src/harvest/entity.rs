@@ -1,0 +1,256 @@
+//! Turns a range of one entity's journal into rows.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use actors_device::Device;
+use actors_facility::Facility;
+use actors_patient::Patient;
+use actors_patient::evolve::encounter_resource;
+use actors_runtime::load::{self, JournalReader, JournalRow};
+use actors_store::Snapshot;
+use schema_types::device::DeviceEvent;
+use schema_types::facility::FacilityEvent;
+use schema_types::ids::{EntityId, EntityKind};
+use schema_types::patient::{AlertCondition, PatientEvent, PatientState};
+
+use super::patient::{Changes, Writer};
+use super::places::Whereabouts;
+use super::records::Joined;
+use super::viewed::Touched;
+use super::{Harvester, alerts, facility, revision};
+use crate::error::LakeError;
+use crate::limits::WHEREABOUTS_HELD_MAX;
+use crate::rejected::{ALL_TABLES, LAKE_ERROR, Rejection, Source};
+
+/// The sequence numbers of the first and the last journal row of a range.
+pub(super) type JournalPart = (u64, u64);
+
+/// What of a patient has to be told anew as it stands.
+#[derive(Default)]
+struct Stale {
+    is_person: bool,
+    stays: BTreeSet<String>,
+    /// Ids of Encounter resources that were replaced or deleted.
+    encounters: BTreeSet<String>,
+    alerts: BTreeSet<AlertCondition>,
+}
+
+impl Stale {
+    fn take(&mut self, event: &PatientEvent) {
+        match event {
+            PatientEvent::DemographicsStated { .. }
+            | PatientEvent::LinkAdded { .. }
+            | PatientEvent::LinkRemoved { .. } => self.is_person = true,
+            PatientEvent::MovementRecorded { encounter, .. } => {
+                self.stays.insert(encounter.as_str().to_owned());
+            }
+            PatientEvent::ResourceStored { meta } => {
+                if meta.key.resource_type == "Encounter" && meta.version > 1 {
+                    self.encounters.insert(meta.key.id.clone());
+                }
+            }
+            PatientEvent::AlertRaised { alert } => {
+                self.alerts.insert(alert.condition.clone());
+            }
+            PatientEvent::AlertSuppressed { condition, .. }
+            | PatientEvent::AlertSeverityChanged { condition, .. }
+            | PatientEvent::AlertCalmed { condition, .. }
+            | PatientEvent::AlertAcknowledged { condition, .. }
+            | PatientEvent::AlertEscalated { condition, .. }
+            | PatientEvent::AlertHandled { condition, .. }
+            | PatientEvent::AlertResolved { condition, .. } => {
+                self.alerts.insert(condition.clone());
+            }
+            PatientEvent::ObservationRecorded { .. }
+            | PatientEvent::ScoreRecorded { .. }
+            | PatientEvent::ScoresRecorded { .. }
+            | PatientEvent::DeviceAssociated { .. }
+            | PatientEvent::DeviceDissociated { .. }
+            | PatientEvent::ContributionReceived { .. }
+            | PatientEvent::PartsReceived { .. }
+            | PatientEvent::MonitoringStated { .. }
+            | PatientEvent::ResourceMarked { .. } => {}
+        }
+    }
+
+    fn is_nothing(&self) -> bool {
+        !self.is_person
+            && self.stays.is_empty()
+            && self.encounters.is_empty()
+            && self.alerts.is_empty()
+    }
+}
+
+impl Harvester {
+    /// Adds the rows that a range of a journal yields. A corrupt record gets a row in `lake_error`,
+    /// so that it does not stop the lake for all other records.
+    pub(super) async fn entity(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        (entity, part): (&EntityId, JournalPart),
+        (version, changes): (i64, &mut Changes),
+    ) -> Result<(), LakeError> {
+        let (range, batch) = ((entity, part), (version, &mut *changes));
+        let read = match entity.kind() {
+            EntityKind::Patient => Box::pin(self.patient(snapshot, range, batch)).await,
+            EntityKind::Facility => Box::pin(self.facility(snapshot, range, batch)).await,
+            EntityKind::Device => Box::pin(self.device(snapshot, range, batch)).await,
+        };
+        let Err(error) = read else { return Ok(()) };
+        if !error.is_corrupt_source() {
+            return Err(error);
+        }
+        tracing::error!(code = %error.code(), %error, "a record is missing from the lake");
+        let name = self.names.entity(entity);
+        let key = self.names.owned_row(&name, &[entity.kind().name(), "unreadable"]);
+        let patient = if entity.kind() == EntityKind::Patient { name } else { Arc::from("") };
+        let rejection = Rejection::corrupt(ALL_TABLES, Source::Record, &error);
+        let row = rejection.into_row((key, part.1), patient, version);
+        changes.entry(LAKE_ERROR.to_owned()).or_default().rows.push(row);
+        Ok(())
+    }
+
+    async fn patient(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        (patient, part): (&EntityId, JournalPart),
+        (version, changes): (i64, &mut Changes),
+    ) -> Result<(), LakeError> {
+        let mut reader = JournalReader::within(patient, part);
+        let mut rows: Vec<JournalRow<PatientEvent>> = Vec::new();
+        while let Some(page) = reader.next_page::<Patient>(snapshot).await? {
+            rows.extend(page);
+        }
+        let mut stale = Stale::default();
+        rows.iter().flat_map(|row| &row.events).for_each(|event| stale.take(event));
+        let known = self.whereabouts.get(patient).cloned().filter(|_| stale.is_nothing());
+        let (whereabouts, state) = match known {
+            Some(known) => (known, None),
+            None => {
+                let loaded = load::load::<Patient>(snapshot, patient).await?;
+                let found = Whereabouts::of(self.names.entity(patient), &loaded.state);
+                let found = Arc::new(found);
+                if self.whereabouts.len() >= WHEREABOUTS_HELD_MAX {
+                    self.whereabouts.pop_first();
+                }
+                self.whereabouts.insert(patient.clone(), Arc::clone(&found));
+                (found, Some(loaded))
+            }
+        };
+        let joined = match &state {
+            Some(loaded) if stale.is_person => self.joined(snapshot, &loaded.state).await?,
+            _ => Joined::default(),
+        };
+        for row in &rows {
+            let kept = self.message(snapshot, (patient, &row.record), version).await?;
+            changes.entry("raw_message".to_owned()).or_default().rows.extend(kept);
+        }
+        let names = self.names.clone();
+        let mut writer = Writer { names: &names, whereabouts: &whereabouts, version, changes };
+        let mut touched = Touched::default();
+        for row in &rows {
+            for (event, order) in row.events.iter().zip(row.record.sequence..) {
+                tell(&mut writer, event, order);
+                touched.take(patient, event, order);
+                if let PatientEvent::ResourceStored { meta } = event
+                    && let Some(revision) = revision::read(snapshot, (patient, meta), order).await?
+                {
+                    writer.revision(&revision);
+                }
+            }
+        }
+        if let Some(loaded) = state {
+            let known = (&loaded.state, &joined);
+            tell_stale(&mut writer, patient, known, (&stale, loaded.sequence));
+            for (alert, order) in alerts::evicted(snapshot, (patient, &loaded.state), &rows).await?
+            {
+                writer.alert(&alert, order);
+            }
+        }
+        self.view(snapshot, (patient, touched), (version, changes)).await
+    }
+
+    async fn facility(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        (facility, part): (&EntityId, JournalPart),
+        (version, changes): (i64, &mut Changes),
+    ) -> Result<(), LakeError> {
+        let mut reader = JournalReader::within(facility, part);
+        let mut touched = Touched::default();
+        while let Some(page) = reader.next_page::<Facility>(snapshot).await? {
+            for row in &page {
+                for (event, order) in row.events.iter().zip(row.record.sequence..) {
+                    if let FacilityEvent::ResourceStored { meta } = event {
+                        touched.stored(meta, order);
+                    }
+                    if let Some(since) = facility::changed_since(event) {
+                        self.backlog.hospitals.entry(facility.clone()).or_default().add(since);
+                    }
+                }
+            }
+        }
+        self.view(snapshot, (facility, touched), (version, changes)).await
+    }
+
+    async fn device(
+        &self,
+        snapshot: &dyn Snapshot,
+        (device, part): (&EntityId, JournalPart),
+        (version, changes): (i64, &mut Changes),
+    ) -> Result<(), LakeError> {
+        let mut reader = JournalReader::within(device, part);
+        let mut touched = Touched::default();
+        while let Some(page) = reader.next_page::<Device>(snapshot).await? {
+            for row in &page {
+                for (event, order) in row.events.iter().zip(row.record.sequence..) {
+                    if let DeviceEvent::ResourceStored { meta } = event {
+                        touched.stored(meta, order);
+                    }
+                }
+            }
+        }
+        self.view(snapshot, (device, touched), (version, changes)).await
+    }
+}
+
+/// What an event says by itself.
+fn tell(writer: &mut Writer<'_>, event: &PatientEvent, order: u64) {
+    if let PatientEvent::ObservationRecorded { observation, recorded_at, .. } = event {
+        writer.observation(observation, (*recorded_at, order));
+    } else if let PatientEvent::ScoresRecorded { results } = event {
+        for (number, result) in results.iter().enumerate() {
+            writer.score(result, (order, number));
+        }
+    } else if let PatientEvent::ScoreRecorded { score } = event {
+        writer.score(&score.result(false), (order, 0));
+    }
+}
+
+/// What of the record is told as it stands.
+fn tell_stale(
+    writer: &mut Writer<'_>,
+    patient: &EntityId,
+    (state, joined): (&PatientState, &Joined),
+    (stale, order): (&Stale, u64),
+) {
+    if stale.is_person {
+        writer.person(patient, (state, joined), order);
+    }
+    let revised = state.encounters.iter().filter(|(_, stay)| {
+        let mut resources = stay.movements.iter().filter_map(encounter_resource);
+        resources.any(|id| stale.encounters.contains(id))
+    });
+    let revised = revised.map(|(name, _)| name.as_str());
+    let stays: BTreeSet<&str> = revised.chain(stale.stays.iter().map(String::as_str)).collect();
+    for stay in stays {
+        writer.stay(stay, state, order);
+    }
+    let resolved = state.resolved_alerts.iter();
+    for alert in resolved.chain(state.alerts.values()) {
+        if stale.alerts.contains(&alert.condition) {
+            writer.alert(alert, order);
+        }
+    }
+}
