@@ -23,6 +23,24 @@ pub enum WriteMode {
     Update,
     /// Deletes; deleting what is not there changes nothing.
     Delete,
+    /// Like `Update`, for a resource that another entity owned until this commit: version numbers
+    /// continue from the former owner's.
+    Transfer {
+        /// The latest version at the former owner.
+        version: u64,
+        /// Whether that version is a deletion.
+        is_deleted: bool,
+    },
+}
+
+/// The status of the deletion that a transfer leaves at the former owner. It has the number of the
+/// first version at the new owner and is not part of the resource's history.
+pub const TRANSFERRED: &str = "transferred";
+
+/// Whether a version only records that the resource moved to another owner.
+#[must_use]
+pub fn is_transfer_marker(meta: &ResourceMeta) -> bool {
+    meta.deleted && meta.status == TRANSFERRED
 }
 
 /// What search and summaries need to know of a resource.
@@ -221,16 +239,20 @@ fn plan_write(
         Some(meta) => !deletes && meta.digest == write.facts.digest,
         None => deletes,
     };
-    let outcome = match (is_repeat, deletes, live) {
+    let (former_version, exists) = match write.mode {
+        WriteMode::Transfer { version, is_deleted } => (version, !is_deleted),
+        WriteMode::Create | WriteMode::Update | WriteMode::Delete => (0, live.is_some()),
+    };
+    let outcome = match (is_repeat, deletes, exists) {
         (true, _, _) => WriteOutcome::Unchanged,
         (false, true, _) => WriteOutcome::Deleted,
-        (false, false, Some(_)) => WriteOutcome::Updated,
-        (false, false, None) => WriteOutcome::Created,
+        (false, false, true) => WriteOutcome::Updated,
+        (false, false, false) => WriteOutcome::Created,
     };
     let (version, updated_at) = match before {
         Some(meta) if is_repeat => (meta.version, meta.updated_at),
-        Some(meta) => (meta.version + 1, now),
-        None => (u64::from(!is_repeat), now),
+        Some(meta) => (meta.version.max(former_version).saturating_add(1), now),
+        None => (former_version.saturating_add(u64::from(!is_repeat)), now),
     };
     let stored = StoredVersion { key: write.key.clone(), version, updated_at, outcome };
     plan.versions.push(stored);

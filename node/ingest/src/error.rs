@@ -125,7 +125,14 @@ impl ApiError {
                 | ErrorCode::FileKind
                 | ErrorCode::FileNotProduction
                 | ErrorCode::DicomRejected
+                | ErrorCode::ItemConflict
         )
+    }
+
+    /// Whether the same request may succeed later.
+    #[must_use]
+    pub const fn is_transient(&self) -> bool {
+        self.status == 429 || self.status >= 500
     }
 
     fn respond(&self, media_type: &'static str, body: &impl Serialize) -> Response<Body> {

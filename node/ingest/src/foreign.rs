@@ -9,12 +9,14 @@
 //! | `answers` | what senders of X12 are owed |
 //! | `read` | bytes to drafts, by format; messages of devices go to `device_feed` |
 //! | `known` | persons, directories and earlier versions that are there already |
+//! | `items` | which stored claim, order or entry a draft is |
 //! | `transaction` | drafts to a bundle, with names and references |
 //! | `take` | all of it, in order; and again from quarantine |
 //! | `images` | whoever keeps images: they are more than what can be said of them |
 
 mod answers;
 mod images;
+mod items;
 mod known;
 mod read;
 mod take;

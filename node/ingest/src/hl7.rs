@@ -42,6 +42,9 @@ pub use replay::{Replayed, replay};
 /// Media type of HL7 v2 in its classic encoding.
 pub const CONTENT_TYPE: &str = "x-application/hl7-v2+er7";
 
+/// In the id of a command that stores the remaining resources of a message.
+pub(crate) const CONTINUATION: &str = "+resources-";
+
 /// The outcome of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Disposition {
@@ -201,7 +204,7 @@ async fn settle_failed(
             (disposition, MessageFailure { reason, ..failure })
         }
         Err(error) => {
-            let failure = MessageFailure::from(error);
+            let failure = MessageFailure { answer: AckCode::Reject, ..error.into() };
             (Disposition::Refused { code: failure.code }, failure)
         }
     }

@@ -13,8 +13,10 @@
 //! | `subscriptions` | tells other systems what happened, as FHIR has it |
 //! | `outbound` | sends HL7 v2 to other systems |
 //! | `identity`, `duplicates`, `joining` | whose record it is, and which records are one |
+//! | `item_id`, `merged` | where the orders, claims and other items of a patient are stored |
 //! | `quarantine`, `repair`, `rehearsal` | refused input, suggested repairs, and dry runs |
 //! | `reconcile` | compares derived data with the journal, and repairs it |
+//! | `test_data` | keeps test and training data out of patient records |
 //! | `definitions` | the code systems, value sets and concept maps that are stored |
 //! | `feed`, `history`, `arrivals`, `usual` | alerts, the past, traffic, unusual accesses |
 //! | `gateway`, `error`, `limits`, `json` | what all of them use |
@@ -35,9 +37,11 @@ pub mod history;
 pub mod hl7;
 pub mod http;
 pub mod identity;
+mod item_id;
 pub mod joining;
 mod json;
 pub mod limits;
+mod merged;
 pub mod mllp;
 pub mod occupants;
 pub mod operations;
@@ -52,6 +56,7 @@ mod repair;
 pub mod resources;
 pub mod server;
 pub mod subscriptions;
+pub mod test_data;
 mod usual;
 mod waiting;
 

@@ -84,6 +84,9 @@ pub struct IngestLimits {
     /// Whether records that are one person by these thresholds are joined without anybody. Default:
     /// no, somebody decides.
     pub joins_duplicates: bool,
+    /// Whether input that is marked as test data is stored, as on a test system. Default: no, it is
+    /// quarantined.
+    pub accepts_test_data: bool,
     /// Where notifications of subscriptions may go. Default nowhere.
     pub hooks: HookRules,
     /// Systems to which HL7 v2 is sent. Default none.
@@ -112,6 +115,7 @@ impl Default for IngestLimits {
             device_messages_per_minute_max: DEVICE_MESSAGES_PER_MINUTE_MAX,
             matching: Thresholds::default(),
             joins_duplicates: false,
+            accepts_test_data: false,
             hooks: HookRules::default(),
             receivers: Arc::default(),
         }

@@ -93,9 +93,29 @@ pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
     header::add_reference(&mut document, (&root, bytes), &header);
     let mut part = document.finish(&root);
     part.stated_at = stated_at;
+    if is_test(&root) {
+        part.drafts.iter_mut().for_each(label_as_test);
+    }
     part.left
         .extend(decoded.fault.map(|fault| LeftOut::new(ErrorCode::FileValue, DOCUMENT, fault)));
     Ok(vec![part])
+}
+
+/// Whether a document is marked as test data: by the security label `HTEST`, or by the processing
+/// code of HL7 v3, which some senders copy from the message wrapper into the header.
+fn is_test(root: &Element) -> bool {
+    let has = |name: &'static str, codes: &[&str]| {
+        let mut found = root.children(name).filter_map(|element| element.attribute("code"));
+        found.any(|code| codes.contains(&code))
+    };
+    has("confidentialityCode", &["HTEST"]) || has("processingCode", &["T", "D"])
+}
+
+fn label_as_test(draft: &mut schema_drafts::Draft) {
+    let system = "http://terminology.hl7.org/CodeSystem/v3-ActReason";
+    let mut resource = std::mem::take(&mut draft.resource).into_exposed();
+    resource["meta"]["tag"] = serde_json::json!([{ "system": system, "code": "HTEST" }]);
+    draft.resource = resource.into();
 }
 
 /// The role of the patient in a document.

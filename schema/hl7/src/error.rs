@@ -6,6 +6,8 @@ use std::fmt;
 
 use schema_types::error_code::ErrorCode;
 
+use crate::limits::WARNINGS_MAX;
+
 /// A segment name such as `PID`: three characters, upper-case letters and digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SegmentName([u8; 3]);
@@ -163,6 +165,34 @@ impl Hl7Error {
     pub fn new(code: ErrorCode, position: MessagePosition, reason: &'static str) -> Self {
         let refusal = if REJECTED.contains(&code) { AckRefusal::Reject } else { AckRefusal::Error };
         Self { code, position, reason, refusal }
+    }
+
+    /// Whether a warning is about content that is missing from the record, rather than about an
+    /// unusual way to write it.
+    #[must_use]
+    pub fn is_left_out(&self) -> bool {
+        let is_missing = matches!(
+            self.code,
+            ErrorCode::Hl7DataType
+                | ErrorCode::Hl7FieldMissing
+                | ErrorCode::Hl7SegmentMissing
+                | ErrorCode::Hl7UnsupportedEvent
+                | ErrorCode::ClinicalUnit
+                | ErrorCode::ClinicalImplausible
+        );
+        is_missing && self.refusal != AckRefusal::Understood
+    }
+
+    /// Adds a warning to a list of at most [`WARNINGS_MAX`]. In a full list a warning about missing
+    /// content replaces a remark, because it is the reason to quarantine the message (LOSS-1).
+    pub fn add_to(self, warnings: &mut Vec<Self>) {
+        if warnings.len() < WARNINGS_MAX {
+            warnings.push(self);
+        } else if self.is_left_out()
+            && let Some(remark) = warnings.iter_mut().rfind(|one| !one.is_left_out())
+        {
+            *remark = self;
+        }
     }
 
     /// A required segment is absent.

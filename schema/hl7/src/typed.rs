@@ -29,7 +29,7 @@ use schema_types::time::Timestamp;
 
 use crate::error::{Hl7Error, MessagePosition};
 use crate::header::Header;
-use crate::limits::{CONTROL_ID_BYTES_MAX, WARNINGS_MAX};
+use crate::limits::CONTROL_ID_BYTES_MAX;
 use crate::message::{FieldPart, Message, Segment};
 use crate::time::{SourceZone, TimeValue, parse_time_before, parse_time_in};
 
@@ -55,7 +55,7 @@ pub struct DecodedMessage {
     pub header: Header,
     /// What it reports.
     pub payload: MessageContent,
-    /// What could not be read, or not as it stands, at most [`WARNINGS_MAX`].
+    /// What could not be read, or not as it stands, at most [`crate::limits::WARNINGS_MAX`].
     pub warnings: Vec<Hl7Error>,
     /// Assigning authorities that the message names twice: `NORTH&1.2.276.0.76&ISO`.
     pub authorities: Vec<AuthorityNames>,
@@ -247,7 +247,9 @@ pub fn is_supported(message_type: &str, trigger: &str) -> bool {
 
 fn check_header(header: &Header, profile: &SourceProfile) -> Result<(), Hl7Error> {
     let msh = MessagePosition::segment("MSH", 1);
-    if profile.is_test || matches!(header.processing_id.as_str(), "T" | "D") {
+    // HL7 table 0103: training, debugging, non-production testing, validation.
+    let is_marked = |id: &&str| header.processing_id.trim().eq_ignore_ascii_case(id);
+    if profile.is_test || ["T", "D", "N", "V"].iter().any(is_marked) {
         let reason = "the message is for training or testing and is not recorded";
         return Err(Hl7Error::new(ErrorCode::Hl7NotProduction, msh.with_field(11), reason));
     }
@@ -306,10 +308,7 @@ impl<'m> Decoder<'m> {
 
     /// Notes what could not be read. The message is taken without it.
     fn warn(&self, warning: Hl7Error) {
-        let mut warnings = self.warnings.borrow_mut();
-        if warnings.len() < WARNINGS_MAX {
-            warnings.push(warning);
-        }
+        warning.add_to(&mut self.warnings.borrow_mut());
     }
 
     fn check_version(&self) {

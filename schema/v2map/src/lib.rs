@@ -26,6 +26,6 @@ mod scope;
 mod timing;
 pub mod words;
 
-pub use mapped::{Mapped, MappedResource};
+pub use mapped::{Action, Mapped, MappedResource};
 pub use maps::{MapError, Maps};
 pub use words::{PlainWords, Words};

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use schema_drafts::{DraftName, link};
-use schema_hl7::limits::WARNINGS_MAX;
 use schema_hl7::message::Segment;
 use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::phi::Phi;
@@ -14,7 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::element::{Node, Times};
 use crate::limits::{ITEMS_MAX, RESOURCES_MAX};
-use crate::mapped::{Mapped, MappedResource};
+use crate::mapped::{Action, Mapped, MappedResource};
 use crate::maps::{Maps, ResourceMap};
 use crate::rule::{Kind, Path, Rule, Source};
 use crate::scope::{Index, Narrowed, Notes, Scope, groups_of, index_of, notes_of};
@@ -51,6 +50,7 @@ struct Group<'r, 'm> {
 pub(crate) struct Making<'r, 'm> {
     pub(crate) maps: &'r Maps,
     pub(crate) words: &'r dyn Words,
+    trigger: &'r str,
     notes: Notes<'m>,
     around: Vec<Index<'m>>,
     groups: Vec<Group<'r, 'm>>,
@@ -69,7 +69,7 @@ impl Maps {
     ) -> Mapped {
         let (around, groups) = (Vec::new(), Vec::new());
         let (notes, warnings) = (notes_of(segments), RefCell::default());
-        let mut making = Making { maps: self, words, notes, around, groups, warnings };
+        let mut making = Making { maps: self, words, trigger, notes, around, groups, warnings };
         for map in self.of(message_type, trigger) {
             making.open(map, segments);
         }
@@ -174,6 +174,9 @@ impl<'r, 'm> Making<'r, 'm> {
         MappedResource {
             resource_type: map.resource_type.clone(),
             names: group.names.clone(),
+            numbers: self.names(map, &scope),
+            apart: map.apart.chunks(1).filter_map(|rule| self.first_text(rule, &scope)).collect(),
+            action: self.action(group),
             position: group.opens.position(),
             stated: Phi::new(stated),
             defaults: Phi::new(defaults),
@@ -181,6 +184,30 @@ impl<'r, 'm> Making<'r, 'm> {
             is_change: map.is_change,
             is: self.first_text(&map.is, &scope),
             otherwise,
+        }
+    }
+
+    fn action(&self, group: &Group<'r, 'm>) -> Action {
+        let code = |name: &str, field: usize| {
+            let found = group.index.values().filter_map(|all| all.first()).find(|one| one.is(name));
+            found.map(|one| one.field(field).component(1).value()).unwrap_or_default()
+        };
+        let by_order_control = || match code("ORC", 1).as_str() {
+            "NW" | "SN" | "RO" | "CH" => Action::Create,
+            "XO" | "XX" | "XR" => Action::Change,
+            _ => Action::Other,
+        };
+        match group.opens.name().as_str() {
+            "TXA" | "SCH" | "RF1" => match self.trigger {
+                "T01" | "T02" | "T05" | "T06" | "T09" | "T10" | "S12" | "I12" => Action::Create,
+                "I13" => Action::Change,
+                _ => Action::Other,
+            },
+            "FT1" if code("FT1", 6) == "CD" => Action::Other,
+            "FT1" => Action::Create,
+            "PR1" => Action::from_code(&code("PR1", 20), Action::Other),
+            name @ ("PRB" | "GOL") => Action::from_code(&code(name, 1), Action::Other),
+            _ => Action::from_code(&code("RXA", 21), by_order_control()),
         }
     }
 
@@ -245,9 +272,11 @@ impl<'r, 'm> Making<'r, 'm> {
             }
             Times::Single | Times::All | Times::Named(_) => Vec::new(),
         };
-        if let Some(Narrowed::Segments(_, segments)) = each.get(ITEMS_MAX)
-            && let Some(next) = segments.first()
-        {
+        let next = each.get(ITEMS_MAX).and_then(|next| match next {
+            Narrowed::Segments(_, segments) => segments.first(),
+            Narrowed::Repetition(segment, ..) => Some(segment),
+        });
+        if let Some(next) = next {
             let reason = "a list has too many items; the rest is left out";
             self.warn(Hl7Error::data_type(next.position(), reason));
         }
@@ -335,8 +364,8 @@ impl<'r, 'm> Making<'r, 'm> {
     /// Notes what could not be read; each place once.
     pub(crate) fn warn(&self, warning: Hl7Error) {
         let mut warnings = self.warnings.borrow_mut();
-        if warnings.len() < WARNINGS_MAX && !warnings.contains(&warning) {
-            warnings.push(warning);
+        if !warnings.contains(&warning) {
+            warning.add_to(&mut warnings);
         }
     }
 

@@ -14,6 +14,30 @@ pub struct Mapped {
     pub warnings: Vec<Hl7Error>,
 }
 
+/// The effect that a message requests for an item, from its order control or action code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// The item is new.
+    Create,
+    /// An existing item is changed, possibly including its code.
+    Change,
+    /// Anything else, such as a cancellation or a status report.
+    Other,
+}
+
+impl Action {
+    /// From a segment action code (HL7 tables 0206 and 0287); `default` applies if it is empty.
+    #[must_use]
+    pub fn from_code(code: &str, default: Self) -> Self {
+        match code.to_ascii_uppercase().as_str() {
+            "" => default,
+            "A" | "AD" => Self::Create,
+            "U" | "UP" | "CO" => Self::Change,
+            _ => Self::Other,
+        }
+    }
+}
+
 /// A resource as a message tells of it: perhaps only a part of what is known.
 #[derive(Clone)]
 pub struct MappedResource {
@@ -21,6 +45,12 @@ pub struct MappedResource {
     pub resource_type: String,
     /// The names by which it is known when it comes again, the best first.
     pub names: Vec<DraftName>,
+    /// The same without the suffix that distinguishes items with one number in a message.
+    pub numbers: Vec<DraftName>,
+    /// The values of the map's `apart` rules.
+    pub apart: Vec<String>,
+    /// The requested effect.
+    pub action: Action,
     /// The segment that opens it.
     pub position: MessagePosition,
     /// The elements that the message states. References to others are made by

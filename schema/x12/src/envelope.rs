@@ -20,8 +20,8 @@ pub(crate) struct Group<'a> {
     pub(crate) gs: Option<&'a Segment<'a>>,
     pub(crate) ge: Option<&'a Segment<'a>>,
     pub(crate) sets: Vec<Set<'a>>,
-    /// Segments that belong to no transaction.
-    pub(crate) strays: usize,
+    /// The first segment that opens a claim, payment or member outside any transaction.
+    pub(crate) stray: Option<&'a Segment<'a>>,
 }
 
 /// A transaction set: from ST to SE.
@@ -72,7 +72,11 @@ pub(crate) fn interchanges<'a>(segments: &'a [Segment<'a>]) -> Vec<Interchange<'
                 });
                 at += usize::from(se.is_some());
             }
-            _ => interchange.group().strays += 1,
+            name => {
+                let group = interchange.group();
+                let is_content = ["CLM", "CLP", "INS", "BPR", "HL"].contains(&name);
+                group.stray = group.stray.or(is_content.then_some(segment));
+            }
         }
     }
     found
@@ -84,7 +88,7 @@ fn is_envelope(segment: &Segment<'_>) -> bool {
 
 impl<'a> Group<'a> {
     fn new(gs: Option<&'a Segment<'a>>) -> Self {
-        Self { gs, ge: None, sets: vec![], strays: 0 }
+        Self { gs, ge: None, sets: vec![], stray: None }
     }
 }
 

@@ -16,6 +16,7 @@
 //! | `premium` | 820 |
 //! | `answered` | TA1, 997 and 999 that came |
 //! | `acknowledge` | TA1, 997 and 999 that are owed |
+//! | `identity` | which stored claim a claim or a response is about |
 //! | `unpaid` | what of the claims is not paid, since when and why |
 
 mod acknowledge;
@@ -30,6 +31,7 @@ mod enrolment;
 mod envelope;
 mod find;
 mod hierarchy;
+mod identity;
 mod insured;
 pub mod limits;
 mod money;
@@ -48,5 +50,6 @@ mod text;
 mod unpaid;
 
 pub use acknowledge::{Answer, Verdict, acknowledge};
-pub use read::{read, read_parts};
+pub use identity::{ClaimMatch, answered_claim, payer_numbers, same_claim};
+pub use read::{read, read_parts, test_interchanges};
 pub use unpaid::{Unpaid, Why, unpaid};

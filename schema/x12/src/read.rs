@@ -47,7 +47,25 @@ pub fn read_parts(bytes: &[u8], reading: &Reading<'_>) -> Result<Parts, Refusal>
         let reason = "the file has no transaction";
         return Err(Refusal::new(ErrorCode::FileMissing, "ISA", reason));
     }
+    let mut groups = interchanges.iter().flat_map(|interchange| &interchange.groups);
+    if let Some(stray) = groups.find_map(|group| group.stray) {
+        let place = format!("{}[{}]", stray.name(), stray.number);
+        let reason = "the segment is outside any transaction set; expected ST before it";
+        let left = vec![LeftOut::new(ErrorCode::FileMissing, &place, reason)];
+        parts.extend([Part { place, left, ..Part::default() }]);
+    }
     parts.finish()
+}
+
+/// For each interchange of a file, whether its usage indicator (ISA15) is `T`, test data.
+///
+/// # Errors
+/// As [`read`].
+pub fn test_interchanges(bytes: &[u8]) -> Result<Vec<bool>, Refusal> {
+    let text = decode(bytes)?;
+    let segments = segments(&text)?;
+    let headers = segments.iter().filter(|segment| segment.name() == "ISA");
+    Ok(headers.map(|isa| isa.at(15).trim().eq_ignore_ascii_case("T")).collect())
 }
 
 /// Reads one transaction.

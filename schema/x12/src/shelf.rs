@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use schema_drafts::{Draft, DraftName, LeftOut, Part, json_without_gaps, link};
+use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
 use serde_json::{Value, json};
 
@@ -16,6 +17,19 @@ pub(crate) struct Shelf {
     drafts: Vec<Draft>,
     names: BTreeSet<(String, DraftName)>,
     pub(crate) left: Vec<LeftOut>,
+    /// Whether one number stands for two persons, so that nothing can be attributed (ID-1).
+    has_namesakes: bool,
+}
+
+/// Whether two Patient drafts have the same name and describe the person differently.
+fn is_namesake(first: &Draft, second: &Draft) -> bool {
+    let differs = |member: &str| {
+        let [one, two] = [first, second].map(|draft| draft.resource.expose().get(member));
+        one.zip(two).is_some_and(|(one, two)| one != two)
+    };
+    [first, second].iter().all(|draft| draft.resource_type() == "Patient")
+        && first.name == second.name
+        && (differs("name") || differs("birthDate"))
 }
 
 /// A `Reference` to a draft.
@@ -36,6 +50,10 @@ impl Shelf {
         let reference = refer(draft.resource_type(), &draft.name);
         if self.names.insert((draft.resource_type().to_owned(), draft.name.clone())) {
             self.drafts.push(draft);
+        } else if self.drafts.iter().any(|first| is_namesake(first, &draft)) {
+            let reason = "two persons with different names or birth dates have the same number";
+            self.left.push(LeftOut::new(ErrorCode::FilePerson, place, reason));
+            self.has_namesakes = true;
         }
         reference
     }
@@ -95,7 +113,7 @@ impl Shelf {
         Part {
             place: unit.place(),
             stated_at: context.stated_at(),
-            drafts: self.drafts,
+            drafts: if self.has_namesakes { Vec::new() } else { self.drafts },
             left: self.left,
             bytes: Phi::new(unit.bytes()),
         }

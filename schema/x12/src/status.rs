@@ -116,7 +116,12 @@ impl<'a> Asked<'a> {
     fn claim(&self) -> Value {
         let number = self.claim_number();
         if !number.is_empty() {
-            return claim_reference(&claim_name(&[self.provider], number), number);
+            let mut claim = claim_reference(&claim_name(&[self.provider], number), number);
+            // The number identifies a claim only together with its service dates.
+            if let Some(days) = self.context.dated(self.own, &["472", "232"]) {
+                claim["identifier"]["period"] = days.period();
+            }
+            return claim;
         }
         let number = reference(self.own, "1K");
         if number.is_empty() {

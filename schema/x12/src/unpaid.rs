@@ -136,12 +136,12 @@ fn told(claim: &Value, decided: Decided) -> Unpaid {
 }
 
 /// The text at a place; empty when there is none.
-fn text<'a>(resource: &'a Value, pointer: &str) -> &'a str {
+pub(crate) fn text<'a>(resource: &'a Value, pointer: &str) -> &'a str {
     resource.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The elements of a list.
-fn list<'a>(resource: &'a Value, name: &str) -> &'a [Value] {
+pub(crate) fn list<'a>(resource: &'a Value, name: &str) -> &'a [Value] {
     resource.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 

@@ -79,6 +79,28 @@ pub async fn resource_owner(
     Ok(scan(snapshot, tenant, prefix, 0, (None, 1)).await?.entities.pop())
 }
 
+/// The current owner of a FHIR resource and all former ones that were not erased, in key order.
+///
+/// # Errors
+/// [`SubmitError`] when the store cannot be read.
+pub async fn resource_owners(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    resource_type: &str,
+    id: &str,
+) -> Result<Vec<EntityId>, SubmitError> {
+    let prefix = keys::index("resource", tenant.as_str()).text(resource_type).text(id).finish();
+    let (mut owners, mut after) = (Vec::new(), None);
+    loop {
+        let page = scan(snapshot, tenant, prefix.clone(), 0, (after, PAGE_ITEMS_MAX)).await?;
+        owners.extend(page.entities);
+        after = page.next;
+        if after.is_none() {
+            return Ok(owners);
+        }
+    }
+}
+
 /// Ids and owners of the resources of one type, in id order.
 ///
 /// # Errors

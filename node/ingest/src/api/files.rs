@@ -16,7 +16,7 @@ use schema_types::ids::SourceId;
 use schema_wearable::Person;
 
 use super::lookup;
-use crate::error::ApiError;
+use crate::error::{ApiError, QUARANTINE_HEADER};
 use crate::foreign::{self, Change, ForeignFile, TakenFile};
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::{App, AppState};
@@ -49,7 +49,16 @@ async fn answered(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<
     }
     let answers = foreign::x12_answers(&app.gateway, &file).await?;
     let media_type = [("content-type", Format::X12.media_type())];
-    Ok((media_type, answers.into_exposed()).into_response())
+    let mut response = (media_type, answers.into_exposed()).into_response();
+    // A 999 reports syntax only, so the header is the only sign of quarantined content.
+    let quarantined = match &taken {
+        Ok(taken) => taken.quarantined.first().and_then(|id| id.parse::<u64>().ok()),
+        Err(error) => error.quarantine,
+    };
+    if let Some(id) = quarantined {
+        response.headers_mut().insert(QUARANTINE_HEADER, id.into());
+    }
+    Ok(response)
 }
 
 /// The file, and what became of it.

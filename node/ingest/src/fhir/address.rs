@@ -1,8 +1,10 @@
 //! Who has a resource's address, `Type/id`, and what must hold for the commit that writes there.
 
+use actors_patient::command::WriteMode;
 use actors_runtime::{Precondition, query};
 use actors_store::{Mutation, Snapshot};
 use bytes::Bytes;
+use schema_fhir::FhirError;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use schema_types::time::Timestamp;
@@ -15,8 +17,8 @@ use crate::error::ApiError;
 /// Who has a resource's address.
 pub(super) struct AddressHolder {
     entity: EntityId,
-    /// Whether any version is there: of an erased record only the address is left.
-    has_it: bool,
+    /// The latest version and whether it is a deletion; an erased record has none.
+    latest: Option<(u64, bool)>,
     /// Whether the address was given by FHIR; what another interface brought has none of its own.
     by_fhir: bool,
     /// What is written when the resource changes its owner.
@@ -29,13 +31,38 @@ pub(super) struct AddressHolder {
     pub(super) written_at: Timestamp,
 }
 
+/// The entity that a resource moves away from.
+#[derive(Clone)]
+pub(crate) struct FormerOwner {
+    pub(crate) entity: EntityId,
+    /// Its latest version of the resource, which must still be the latest at the commit.
+    pub(crate) version: u64,
+    /// Whether that version is a deletion.
+    pub(crate) is_deleted: bool,
+}
+
+impl FormerOwner {
+    /// Checks the expectations of a write, which the new owner cannot do.
+    ///
+    /// # Errors
+    /// `MED-FHIR-005` for a stale `If-Match`, and for a create of a resource that exists.
+    pub(super) fn check(&self, mode: WriteMode, if_match: Option<u64>) -> Result<(), FhirError> {
+        let is_stale = if_match.is_some_and(|expected| expected != self.version);
+        if is_stale || (mode == WriteMode::Create && !self.is_deleted) {
+            let reason = "the current version is not the expected one";
+            return Err(FhirError::new(ErrorCode::FhirVersionConflict, "", reason));
+        }
+        Ok(())
+    }
+}
+
 /// What goes into the commit for the address.
 #[derive(Default)]
 pub(super) struct AddressClaim {
     pub(super) rows: Vec<Mutation>,
     pub(super) preconditions: Vec<Precondition>,
     /// The former owner, from whom the resource is taken.
-    pub(super) moved_from: Option<EntityId>,
+    pub(super) moved_from: Option<FormerOwner>,
     /// What stood there by FHIR, and who kept it: its rows go.
     pub(super) former: Option<(EntityId, Value)>,
 }
@@ -60,7 +87,7 @@ pub(super) async fn holder(
     let foreign = stored.as_ref().filter(|stored| is_foreign(&stored.body));
     Ok(Some(AddressHolder {
         entity: owner.entity,
-        has_it: stored.is_some(),
+        latest: stored.as_ref().map(|stored| (stored.meta.version, stored.meta.deleted)),
         by_fhir: owner.by_fhir,
         next_move: index::next_move(snapshot, tenant, resource_type, id).await?,
         foreign: foreign.map(|stored| stored.meta.version),
@@ -101,7 +128,11 @@ pub(super) fn claim(
     if is_moved {
         claim.rows.push(Mutation::set(holder.next_move.clone(), Vec::new()));
         // Of a record that was erased nothing is left to take away.
-        claim.moved_from = Some(holder.entity.clone()).filter(|_| holder.has_it);
+        claim.moved_from = holder.latest.map(|(version, is_deleted)| FormerOwner {
+            entity: holder.entity.clone(),
+            version,
+            is_deleted,
+        });
     }
     Ok(claim)
 }

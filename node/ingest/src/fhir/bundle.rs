@@ -29,6 +29,7 @@ use super::store::{StoredWrite, store};
 use super::whom;
 use crate::error::ApiError;
 use crate::http::limits::PARSE_INLINE_BYTES_MAX;
+use crate::test_data;
 
 /// The answer to a bundle.
 pub(crate) struct ProcessedBundle {
@@ -114,8 +115,12 @@ async fn try_to_process(
 
 pub(super) async fn read_plan(exchange: &Exchange) -> Result<BundlePlan, ApiError> {
     let (raw, limits) = (exchange.body.clone(), exchange.limits);
+    let accepts_test_data = exchange.gateway.limits.accepts_test_data;
     let parse = move || {
         let bundle = check_entries(&raw, &limits).and_then(|()| Resource::parse(&raw, &limits));
+        let bundle = bundle.and_then(|bundle| {
+            test_data::check_bundle(accepts_test_data, &bundle).map(|()| bundle)
+        });
         BundlePlan::parse(bundle.map_err(|problem| vec![problem])?, &limits)
     };
     let parsed = if exchange.body.len() <= PARSE_INLINE_BYTES_MAX {
@@ -216,12 +221,14 @@ pub(crate) async fn plan_entry(
         }
         Method::Post if names.restated.contains(&entry.index) => WriteMode::Update,
         Method::Post => WriteMode::Create,
+        Method::Put if names.created.contains(&entry.index) => WriteMode::Create,
         Method::Put => WriteMode::Update,
         Method::Patch => {
             let Some(resource) = &entry.resource else {
                 return unsupported("the entry has no patch");
             };
-            let (what, prefix) = (Patch::of_entry(resource)?, format!("{place}."));
+            let (mut what, prefix) = (Patch::of_entry(resource)?, format!("{place}."));
+            what.resolve(&names.placeholders)?;
             let (wanted, how) = ((entry.index, key, prefix.as_str()), (&what, entry.if_match));
             let planned = Box::pin(plan_patch(exchange, snapshot, wanted, how)).await?;
             return Ok(EntryPlan::Write(Box::new(planned)));
@@ -290,7 +297,11 @@ impl ExpectedVersion {
     fn of(planned: &PlannedWrite) -> Self {
         Self {
             index: planned.index,
-            owner: planned.moved_from.clone().unwrap_or_else(|| planned.owner.clone()),
+            owner: planned
+                .moved_from
+                .as_ref()
+                .map_or(&planned.owner, |former| &former.entity)
+                .clone(),
             key: planned.write.key.clone(),
             if_match: planned.write.if_match,
             creates: planned.write.mode == WriteMode::Create,

@@ -1,26 +1,29 @@
-//! Ids for the entries of a bundle: new ones for what is created, resolved conditions, rewritten
-//! references. A `urn:uuid:` that the sender chose becomes the id, so that a bundle sent again
-//! finds its own resources, and a resource that many bundles describe stays one.
+//! Ids for the entries of a bundle: conditions are evaluated, new resources get an id, and
+//! references between entries are rewritten. An entry gets its id after the entries that its
+//! condition refers to, and after its patient and encounter.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors_runtime::query;
 use actors_store::{Mutation, Snapshot};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Resolution, Target};
-use schema_fhir::primitive::is_id;
-use schema_fhir::{BundlePlan, FhirError};
+use schema_fhir::{BundlePlan, FhirError, Reference};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
-use schema_wire::journal::StoredResource;
 
+use super::bundle_conditions::{Condition, ConditionResults, Placeholders, condition_of};
+use super::bundle_ids::{Context, Effect, NewEntry, each_reference, sent_uuid};
 use super::claim::{CreateClaim, claim};
-use super::conditional;
-use super::exchange::{Exchange, derived_id};
+use super::exchange::Exchange;
 use super::foreign_resources::name_visitors;
-use super::index;
 use super::plan::{content_digest, without_version};
-use super::stored;
+use super::{conditional, index};
 use crate::error::ApiError;
+use crate::identity::{NameMatch, patient_named};
+
+/// Length of a chain of conditions in which each refers to the placeholder of a later entry.
+const CONDITION_DEPTH_MAX: usize = 32;
 
 /// What naming found out.
 #[derive(Default)]
@@ -31,33 +34,33 @@ pub(crate) struct EntryNames {
     pub(crate) found: BTreeSet<usize>,
     /// Places that describe again what is stored under their uuid.
     pub(crate) restated: BTreeSet<usize>,
+    /// Places that create a resource under an id of the server and must not replace one.
+    pub(crate) created: BTreeSet<usize>,
     /// What makes a condition that found nothing have one result, by place.
     pub(crate) claims: BTreeMap<usize, CreateClaim>,
     /// Rows that say which server a resource came from, by place.
     pub(crate) origins: BTreeMap<usize, Mutation>,
+    /// The ids that the placeholders stand for.
+    pub(crate) placeholders: Placeholders,
 }
 
-/// What is stored under a uuid that the sender uses again.
-struct UuidInUse {
-    current: MessageDigest,
-    /// Whether it carries an identifier of the entry: then both are the same thing.
-    is_same_thing: bool,
-    /// Digests of earlier versions, looked up when it is the same thing with other content.
-    earlier: BTreeSet<MessageDigest>,
-}
-
-type UuidsInUse = BTreeMap<usize, UuidInUse>;
-
-/// Earlier versions of one resource that are looked at.
-const EARLIER_VERSIONS_MAX: u64 = 256;
-
-type Conditions = BTreeMap<(&'static str, String), Result<Vec<String>, ApiError>>;
+/// The id of an entry, or why it gets none.
+type Assigned = Result<String, FhirError>;
 
 /// Names all entries and rewrites references between them.
 ///
 /// # Errors
 /// For a transaction what cannot be named; entries of a batch are refused in the plan instead.
-pub(crate) async fn name_entries(
+pub(crate) fn name_entries<'a>(
+    exchange: &'a Exchange,
+    snapshot: &'a dyn Snapshot,
+    plan: &'a mut BundlePlan,
+) -> BoxFuture<'a, Result<EntryNames, ApiError>> {
+    // Type-erased, or the futures that await this exceed the compiler's recursion limit.
+    name_all(exchange, snapshot, plan).boxed()
+}
+
+async fn name_all(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
     plan: &mut BundlePlan,
@@ -70,248 +73,248 @@ pub(crate) async fn name_entries(
         }
     }
     name_visitors(exchange, snapshot, plan, &mut names).await?;
-    let conditions = answer_conditions(exchange, snapshot, plan).await?;
-    let taken = taken_names(exchange, snapshot, plan, &names.digests).await?;
-    let mut naming = Naming {
-        exchange,
-        kind: plan.kind,
-        conditions: &conditions,
-        taken: &taken,
-        digests: &names.digests,
-        found: BTreeSet::new(),
-        restated: BTreeSet::new(),
-        open: BTreeMap::new(),
-        chosen: BTreeMap::new(),
-    };
-    plan.assign_ids(&mut |entry| naming.name(entry))?;
-    let Naming { found, restated, open, chosen, .. } = naming;
-    names.found = found;
-    names.restated = restated;
-    names.claims = claims(exchange, snapshot, plan, open).await?;
-    let kind = plan.kind;
-    plan.rewrite_references(&mut |resource_type, query| {
-        let condition = (resource_type, query.to_owned());
-        if let Some(id) = chosen.get(&condition) {
-            return Resolution::Found(format!("{resource_type}/{id}"));
-        }
-        match conditions.get(&condition) {
-            Some(Ok(ids)) if ids.len() == 1 => {
-                Resolution::Found(format!("{resource_type}/{}", ids[0]))
-            }
-            // Only a transaction promises that they resolve; elsewhere they stay as sent.
-            Some(_) | None if kind != BundleKind::Transaction => Resolution::Keep,
-            Some(_) | None => Resolution::Missing,
-        }
+    names.placeholders = Placeholders::of(plan);
+    let (kind, results, patients) = (plan.kind, ConditionResults::default(), BTreeMap::new());
+    let mut naming = Naming { exchange, snapshot, kind, names, results, patients };
+    let mut assigned = naming.assign_all(plan).await?;
+    let failed = assigned.values().filter_map(|id| id.as_ref().err().cloned());
+    let failed: Vec<FhirError> = failed.collect();
+    if kind == BundleKind::Transaction && !failed.is_empty() {
+        // Without the problems of the entries that depend on these.
+        return Err(failed.into());
+    }
+    plan.assign_ids(&mut |entry| {
+        assigned.remove(&entry.index).unwrap_or_else(|| {
+            let reason = "the entry depends on a placeholder that does not resolve: its entry was \
+                          rejected, or the conditions form a cycle or too long a chain";
+            Err(FhirError::new(ErrorCode::FhirReference, &request_path(entry), reason))
+        })
     })?;
-    for resource in plan.entries.iter_mut().filter_map(|entry| entry.resource.as_mut()) {
-        resource.localise_references(&exchange.base_url);
-    }
-    Ok(names)
+    naming.rewrite(plan).await?;
+    Ok(naming.names)
 }
 
-/// Claims on the conditions that found nothing.
-async fn claims(
-    exchange: &Exchange,
-    snapshot: &dyn Snapshot,
-    plan: &BundlePlan,
-    open: BTreeMap<usize, (&'static str, String)>,
-) -> Result<BTreeMap<usize, CreateClaim>, ApiError> {
-    let mut claims = BTreeMap::new();
-    for entry in &plan.entries {
-        let Some((resource_type, query)) = open.get(&entry.index) else { continue };
-        let Some(resource) = &entry.resource else { continue };
-        let condition = (*resource_type, query.as_str());
-        let claim = claim(&exchange.gateway, snapshot, condition, resource.value()).await?;
-        claims.insert(entry.index, claim);
-    }
-    Ok(claims)
+fn request_path(entry: &BundleEntry) -> String {
+    format!("Bundle.entry[{}].request", entry.index)
 }
 
-/// Answers every condition of the bundle once.
-async fn answer_conditions(
-    exchange: &Exchange,
-    snapshot: &dyn Snapshot,
-    plan: &BundlePlan,
-) -> Result<Conditions, ApiError> {
-    let mut asked = BTreeSet::new();
-    for entry in &plan.entries {
-        if let Some(resource) = &entry.resource {
-            conditional::references(resource.value(), &mut asked);
-        }
-        match &entry.target {
-            Target::Type(name) => {
-                asked.extend(entry.if_none_exist.clone().map(|query| (*name, query)));
-            }
-            Target::Conditional { resource_type, query } if entry.method.changes() => {
-                asked.insert((*resource_type, query.clone()));
-            }
-            Target::Conditional { .. } | Target::Instance { .. } | Target::Other(_) => {}
-        }
+/// The order in which types get their ids. A resource depends on those of a lower rank only.
+fn rank(resource_type: &str) -> u8 {
+    match resource_type {
+        "Patient" => 0,
+        "Encounter" => 1,
+        _ => 2,
     }
-    let mut conditions = Conditions::new();
-    for (resource_type, query) in asked {
-        let gateway = &exchange.gateway;
-        let answer = conditional::matches(gateway, snapshot, resource_type, &query).await;
-        if let Err(error) = &answer
-            && error.status >= 500
-        {
-            return Err(error.clone());
-        }
-        conditions.insert((resource_type, query), answer);
-    }
-    Ok(conditions)
-}
-
-/// The uuid that the sender named an entry by: `urn:uuid:` in fullUrl, else an id in the form of
-/// one, since nobody else gives the same.
-fn sent_uuid(entry: &BundleEntry) -> Option<&str> {
-    if let Some(uuid) = entry.full_url.as_deref().and_then(|url| url.strip_prefix("urn:uuid:")) {
-        return is_id(uuid).then_some(uuid);
-    }
-    let own_id = entry.resource.as_ref().and_then(|resource| resource.id());
-    own_id.filter(|id| has_uuid_form(id))
-}
-
-fn has_uuid_form(text: &str) -> bool {
-    let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let lengths: Vec<usize> = text.split('-').map(str::len).collect();
-    lengths == [8, 4, 4, 4, 12] && text.split('-').all(is_hex)
-}
-
-/// What the sender's names are in use for, by place.
-async fn taken_names(
-    exchange: &Exchange,
-    snapshot: &dyn Snapshot,
-    plan: &BundlePlan,
-    digests: &BTreeMap<usize, MessageDigest>,
-) -> Result<UuidsInUse, ApiError> {
-    let mut taken = UuidsInUse::new();
-    for entry in plan.entries.iter().filter(|entry| entry.method == Method::Post) {
-        let (Some(resource_type), Some(uuid)) = (entry.resource_type(), sent_uuid(entry)) else {
-            continue;
-        };
-        let tenant = &exchange.gateway.tenant;
-        let found = index::newest(snapshot, tenant, resource_type, uuid).await?;
-        let Some((owner, stored)) = found.filter(|(_, stored)| !stored.meta.deleted) else {
-            continue;
-        };
-        let current = stored.meta.digest;
-        let is_repeat = digests.get(&entry.index) == Some(&current);
-        let is_same_thing = !is_repeat && shares_identifier(entry, &stored);
-        let mut earlier = BTreeSet::new();
-        if is_same_thing {
-            let newest = stored.meta.version;
-            let versions = newest.saturating_sub(EARLIER_VERSIONS_MAX).max(1)..newest;
-            for version in versions {
-                let owner = &owner.entity;
-                let row = query::resource(snapshot, owner, resource_type, uuid, Some(version));
-                earlier.extend(row.await?.map(|stored| stored.meta.digest));
-            }
-        }
-        taken.insert(entry.index, UuidInUse { current, is_same_thing, earlier });
-    }
-    Ok(taken)
-}
-
-fn shares_identifier(entry: &BundleEntry, stored: &StoredResource) -> bool {
-    let Some(body) = stored::json(stored) else { return false };
-    let known = index::identifiers(&body);
-    let sent = entry.resource.as_ref().map(|resource| index::identifiers(resource.value()));
-    let mut sent = sent.into_iter().flatten();
-    sent.any(|(system, value)| !system.is_empty() && known.contains(&(system, value)))
 }
 
 struct Naming<'a> {
     exchange: &'a Exchange,
+    snapshot: &'a dyn Snapshot,
     kind: BundleKind,
-    conditions: &'a Conditions,
-    taken: &'a UuidsInUse,
-    digests: &'a BTreeMap<usize, MessageDigest>,
-    found: BTreeSet<usize>,
-    restated: BTreeSet<usize>,
-    /// Conditions that found nothing, by the place that creates.
-    open: BTreeMap<usize, (&'static str, String)>,
-    /// What conditions that found nothing were created as: the next entry with the same condition
-    /// finds it.
-    chosen: BTreeMap<(&'static str, String), String>,
+    names: EntryNames,
+    results: ConditionResults,
+    /// The keys of the patients that references name by key or by number.
+    patients: BTreeMap<String, String>,
 }
 
 impl Naming<'_> {
-    fn name(&mut self, entry: &BundleEntry) -> Result<String, FhirError> {
-        let condition = match &entry.target {
-            Target::Conditional { resource_type, query } => Some((*resource_type, query.clone())),
-            Target::Type(name) => entry.if_none_exist.clone().map(|query| (*name, query)),
-            Target::Instance { .. } | Target::Other(_) => None,
-        };
-        let Some(condition) = condition else { return Ok(self.new_name(entry)) };
-        let known = match self.chosen.get(&condition) {
-            Some(id) => Some(id.clone()),
-            None => self.answer(entry, &condition)?,
-        };
-        if let Some(id) = known {
-            let own_id = entry.resource.as_ref().and_then(|resource| resource.id());
-            if entry.method == Method::Put && own_id.is_some_and(|own| own != id) {
-                let reason = "the condition finds another resource than the one of this id";
-                let place = format!("Bundle.entry[{}].resource.id", entry.index);
-                return Err(FhirError::new(ErrorCode::FhirStructure, &place, reason));
+    /// The ids of the entries that need one, except those whose dependencies get none.
+    async fn assign_all(
+        &mut self,
+        plan: &BundlePlan,
+    ) -> Result<BTreeMap<usize, Assigned>, ApiError> {
+        let needs_id = |entry: &&BundleEntry| entry.id.is_none() && entry.method.changes();
+        let mut pending: Vec<&BundleEntry> = plan.entries.iter().filter(needs_id).collect();
+        pending.sort_by_key(|entry| rank(entry.resource_type().unwrap_or_default()));
+        let mut assigned = BTreeMap::new();
+        for _ in 0..CONDITION_DEPTH_MAX {
+            let count = pending.len();
+            for entry in std::mem::take(&mut pending) {
+                let Some(id) = self.assign(entry).await? else {
+                    pending.push(entry);
+                    continue;
+                };
+                if let Ok(id) = &id {
+                    self.names.placeholders.assign(entry, id);
+                }
+                assigned.insert(entry.index, id);
             }
-            if entry.method == Method::Post {
-                self.found.insert(entry.index);
+            if pending.len() == count {
+                break;
             }
-            return Ok(id);
         }
-        let id = self.new_name(entry);
+        Ok(assigned)
+    }
+
+    /// `None`: the entry depends on one that has no id yet.
+    async fn assign(&mut self, entry: &BundleEntry) -> Result<Option<Assigned>, ApiError> {
+        let (gateway, snapshot) = (&self.exchange.gateway, self.snapshot);
+        let Some(condition) = condition_of(entry) else { return self.new_id(entry, false).await };
+        let Some(condition) = self.names.placeholders.resolve(&condition) else { return Ok(None) };
+        self.results.search((gateway, snapshot), &condition).await?;
+        match self.results.only(&condition, &request_path(entry)) {
+            Ok(Some(id)) => {
+                let id = id.to_owned();
+                return Ok(Some(self.matched(entry, id)));
+            }
+            Ok(None) => {}
+            Err(problem) => return Ok(Some(Err(problem))),
+        }
         let is_created = matches!(entry.method, Method::Post | Method::Put);
-        if is_created {
-            self.open.insert(entry.index, condition.clone());
+        let Some(resource) = entry.resource.as_ref().filter(|_| is_created) else {
+            // No resource has this id, so there is nothing to delete or to patch.
+            return Ok(Some(Ok(self.exchange.new_id(condition.0, entry.index))));
+        };
+        let assigned = match resource.id().filter(|_| entry.method == Method::Put) {
+            Some(id) => Some(self.client_id(entry, (condition.0, id)).await?),
+            None => self.new_id(entry, true).await?,
+        };
+        if let Some(Ok(id)) = &assigned {
+            let query = (condition.0, condition.1.as_str());
+            let claim = claim(gateway, snapshot, query, resource.value()).await?;
+            self.names.claims.insert(entry.index, claim);
+            if self.kind != BundleKind::Collection {
+                self.results.created.insert(condition, id.clone());
+            }
         }
-        if is_created && self.kind != BundleKind::Collection {
-            self.chosen.insert(condition, id.clone());
+        Ok(assigned)
+    }
+
+    /// The id of an entry whose condition matches a resource.
+    fn matched(&mut self, entry: &BundleEntry, id: String) -> Assigned {
+        let own_id = entry.resource.as_ref().and_then(|resource| resource.id());
+        if entry.method == Method::Put && own_id.is_some_and(|own| own != id) {
+            let reason = "the condition finds another resource than the one of this id";
+            let place = format!("Bundle.entry[{}].resource.id", entry.index);
+            return Err(FhirError::new(ErrorCode::FhirStructure, &place, reason));
+        }
+        if entry.method == Method::Post {
+            self.names.found.insert(entry.index);
         }
         Ok(id)
     }
 
-    fn answer(
+    /// The id in a conditional update that matches nothing. No other resource may have it.
+    async fn client_id(
         &self,
         entry: &BundleEntry,
-        condition: &(&'static str, String),
-    ) -> Result<Option<String>, FhirError> {
-        let place = format!("Bundle.entry[{}].request", entry.index);
-        match self.conditions.get(condition) {
-            Some(Ok(ids)) if ids.len() > 1 => {
-                let reason = "the condition finds more than one resource";
-                let problem = FhirError::new(ErrorCode::FhirVersionConflict, &place, reason);
-                Err(problem.with_issue_type("multiple-matches"))
-            }
-            Some(Ok(ids)) => Ok(ids.first().cloned()),
-            Some(Err(error)) => Err(FhirError::new(error.code, &place, error.message.clone())),
-            None => Ok(None),
+        (resource_type, id): (&str, &str),
+    ) -> Result<Assigned, ApiError> {
+        let tenant = &self.exchange.gateway.tenant;
+        let latest = index::newest(self.snapshot, tenant, resource_type, id).await?;
+        if latest.is_none_or(|(_, stored)| stored.meta.deleted) {
+            return Ok(Ok(id.to_owned()));
         }
+        let reason = "there is a resource of this id, and the condition does not find it";
+        let place = format!("Bundle.entry[{}].resource.id", entry.index);
+        Ok(Err(FhirError::new(ErrorCode::FhirVersionConflict, &place, reason).with_status(409)))
     }
 
-    /// The id of something new: the sender's uuid while it is free, names the same content or the
-    /// same thing; else one that depends on both, so that sending again finds it too.
-    fn new_name(&mut self, entry: &BundleEntry) -> String {
-        let resource_type = entry.resource_type().unwrap_or_default();
-        let own_id = entry.resource.as_ref().and_then(|resource| resource.id());
-        if let (Method::Put, Some(id)) = (entry.method, own_id) {
-            return id.to_owned();
-        }
-        let Some(uuid) = sent_uuid(entry) else {
-            return self.exchange.new_id(resource_type, entry.index);
+    async fn new_id(
+        &mut self,
+        entry: &BundleEntry,
+        is_conditional: bool,
+    ) -> Result<Option<Assigned>, ApiError> {
+        let Some(context) = self.context(entry).await? else { return Ok(None) };
+        let digest = self.names.digests.get(&entry.index).copied().unwrap_or_default();
+        let new = NewEntry { entry, digest, context: &context, is_conditional };
+        let (id, effect) = new.id(self.exchange, self.snapshot).await?;
+        match effect {
+            Effect::Create => self.names.created.insert(entry.index),
+            Effect::Update => self.names.restated.insert(entry.index),
+            Effect::None => self.names.found.insert(entry.index),
         };
-        let digest = self.digests.get(&entry.index).copied().unwrap_or_default();
-        match self.taken.get(&entry.index) {
-            Some(taken) if taken.current != digest && taken.is_same_thing => {
-                if taken.earlier.contains(&digest) {
-                    self.found.insert(entry.index);
-                } else {
-                    self.restated.insert(entry.index);
-                }
-                uuid.to_owned()
-            }
-            Some(taken) if taken.current != digest => derived_id(&[uuid.as_bytes(), &digest.0]),
-            Some(_) | None => uuid.to_owned(),
+        Ok(Some(Ok(id)))
+    }
+
+    /// The patients and encounters of an entry; `None` while one of them has no id.
+    async fn context(&mut self, entry: &BundleEntry) -> Result<Option<Context>, ApiError> {
+        let mut context = Context::default();
+        let own_rank = rank(entry.resource_type().unwrap_or_default());
+        let mut references = BTreeSet::new();
+        if let Some(resource) = entry.resource.as_ref().filter(|_| sent_uuid(entry).is_some()) {
+            each_reference(resource.value(), &mut |text| references.extend([text]));
         }
+        for text in references {
+            let target = match (self.names.placeholders.get(text), Reference::from_text(text)) {
+                (Some((resource_type, id)), _) if rank(resource_type) < own_rank => {
+                    let Some(id) = id else { return Ok(None) };
+                    Some((resource_type, id.to_owned()))
+                }
+                (None, Reference::Conditional { resource_type, query })
+                    if rank(resource_type) < own_rank =>
+                {
+                    let condition = self.names.placeholders.resolve(&(resource_type, query));
+                    let Some(condition) = condition else { return Ok(None) };
+                    self.results
+                        .search((&self.exchange.gateway, self.snapshot), &condition)
+                        .await?;
+                    self.selected(&condition).map(|id| (resource_type, id.to_owned()))
+                }
+                (None, Reference::Local { resource_type: "Patient", id }) if own_rank > 0 => {
+                    Some(("Patient", id))
+                }
+                _ => None,
+            };
+            match target {
+                Some(("Patient", id)) => context.patients.extend([self.patient(id).await?]),
+                Some((name, id)) => context.encounters.extend([format!("{name}/{id}")]),
+                None => {}
+            }
+        }
+        Ok(Some(context))
+    }
+
+    /// The reference to a patient as it will be stored.
+    async fn patient(&mut self, id: String) -> Result<String, ApiError> {
+        if let Some(key) = self.patients.get(&id) {
+            return Ok(format!("Patient/{key}"));
+        }
+        let key = match patient_named(&self.exchange.gateway, self.snapshot, &id).await? {
+            NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient.key().to_owned(),
+            NameMatch::Several(_) => id.clone(),
+        };
+        let reference = format!("Patient/{key}");
+        self.patients.insert(id, key);
+        Ok(reference)
+    }
+
+    /// The resource that a conditional reference selects, if it selects exactly one.
+    fn selected(&self, condition: &Condition) -> Option<&str> {
+        self.results.only(condition, "").ok().flatten()
+    }
+
+    /// Rewrites the references in resources and the placeholders in searches.
+    async fn rewrite(&mut self, plan: &mut BundlePlan) -> Result<(), ApiError> {
+        let mut conditions = BTreeSet::new();
+        for entry in &mut plan.entries {
+            if let Some(resource) = &entry.resource {
+                conditional::references(resource.value(), &mut conditions);
+            }
+            if let Some((resource_type, query)) = condition_of(entry)
+                .filter(|_| entry.method == Method::Get)
+                .and_then(|search| self.names.placeholders.resolve(&search))
+            {
+                entry.target = Target::Conditional { resource_type, query };
+            }
+        }
+        for condition in conditions {
+            if let Some(condition) = self.names.placeholders.resolve(&condition) {
+                self.results.search((&self.exchange.gateway, self.snapshot), &condition).await?;
+            }
+        }
+        plan.rewrite_references(&mut |resource_type, query| {
+            let condition = self.names.placeholders.resolve(&(resource_type, query.to_owned()));
+            match condition.as_ref().and_then(|condition| self.selected(condition)) {
+                Some(id) => Resolution::Found(format!("{resource_type}/{id}")),
+                // Only a transaction promises that they resolve; elsewhere they stay as sent.
+                None if self.kind != BundleKind::Transaction => Resolution::Keep,
+                None => Resolution::Missing,
+            }
+        })?;
+        for resource in plan.entries.iter_mut().filter_map(|entry| entry.resource.as_mut()) {
+            resource.localise_references(&self.exchange.base_url);
+        }
+        Ok(())
     }
 }

@@ -15,7 +15,6 @@ use schema_types::ids::{EntityId, EntityKind, MessageDigest, SourceId};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
-use super::claim::is_raced;
 use super::conditional;
 use super::exchange::Exchange;
 use super::plan::{PlannedWrite, WriteRequest, content_digest, plan, without_version};
@@ -70,6 +69,7 @@ pub(crate) async fn stay_meant(
 }
 
 /// A resource as it is stored.
+#[derive(Clone)]
 pub(crate) struct Known {
     /// Without version and time; `None`: it was deleted.
     pub(crate) body: Option<Value>,
@@ -95,7 +95,9 @@ pub(crate) struct Maker {
 }
 
 /// A write with what goes into its commit.
+#[derive(Debug, Clone)]
 pub(crate) struct MadeWrite {
+    pub(crate) owner: EntityId,
     pub(crate) write: ResourceWrite,
     pub(crate) rows: Vec<Mutation>,
     pub(crate) preconditions: Vec<Precondition>,
@@ -142,8 +144,8 @@ impl Maker {
         write.observations.clear();
         write.device_links.clear();
         (write.demographics, write.encounter) = (None, None);
-        let PlannedWrite { write, rows, preconditions, .. } = planned;
-        Ok(MadeWrite { write, rows, preconditions })
+        let PlannedWrite { owner, write, rows, preconditions, .. } = planned;
+        Ok(MadeWrite { owner, write, rows, preconditions })
     }
 
     async fn planned(
@@ -170,7 +172,7 @@ impl Maker {
         plan(&self.exchange, snapshot, wanted).await
     }
 
-    /// Stores resources that are not there yet, in one commit. Somebody else may be faster.
+    /// Stores resources that are not there yet, in one commit. A lost race is a transient error.
     ///
     /// # Errors
     /// What is wrong with a resource, or why nothing was stored.
@@ -184,10 +186,8 @@ impl Maker {
         let part = format!("+{}", self.exchange.gateway.fresh_id());
         // Erased, or the compiler gives up on the types of what waits for this.
         let stored = store::store(&self.exchange, "hl7-directory", planned, &part).boxed();
-        match stored.await {
-            Err(error) if !is_raced(&error) => Err(error.into()),
-            Ok(_) | Err(_) => Ok(()),
-        }
+        stored.await?;
+        Ok(())
     }
 }
 
@@ -220,24 +220,24 @@ pub(crate) async fn namesake(
     Ok(if found.len() == 1 { found.pop() } else { None })
 }
 
-/// A resource of a patient that carries an identifier, as a number of the same kind.
+/// The ids of a patient's resources that have an identifier with a value, in any system.
 ///
 /// # Errors
-/// When the store cannot be read.
+/// A transient failure. A type that cannot be searched in this way has no matches, and neither has
+/// a value that more resources share than a condition may match.
 pub(crate) async fn numbered(
     gateway: &Gateway,
     patient: &EntityId,
-    (resource_type, identifier): (&str, &Value),
-) -> Result<Option<String>, ApiError> {
-    let text = |name: &str| identifier.get(name).and_then(Value::as_str);
-    let Some(value) = text("value").map(escaped) else { return Ok(None) };
-    let number = text("system").map(|system| format!("{}|{value}", escaped(system)));
+    (resource_type, value): (&str, &str),
+) -> Result<Vec<String>, ApiError> {
     let asked = [
         ("patient".to_owned(), patient.key().to_owned()),
-        ("identifier".to_owned(), number.unwrap_or(value)),
+        ("identifier".to_owned(), escaped(value)),
     ];
-    let mut found = conditional::found(gateway, resource_type, &asked).await?;
-    Ok(if found.len() == 1 { found.pop() } else { None })
+    match conditional::found(gateway, resource_type, &asked).await {
+        Err(error) if !error.is_transient() => Ok(Vec::new()),
+        found => found,
+    }
 }
 
 /// The newest version of a resource that belongs to no patient.

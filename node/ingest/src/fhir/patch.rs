@@ -17,6 +17,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, MessageDigest};
 use serde_json::{Map, Value};
 
+use super::bundle_conditions::Placeholders;
 use super::claim::RACES_MAX;
 use super::exchange::Exchange;
 use super::plan::{PlannedWrite, WriteRequest, content_digest, plan, without_version};
@@ -113,6 +114,21 @@ impl Patch {
         Err(neither())
     }
 
+    /// Replaces the placeholders of a bundle in the references that the patch sets or tests.
+    ///
+    /// # Errors
+    /// `MED-FHIR-008` for a placeholder that no entry of a transaction has.
+    pub(super) fn resolve(&mut self, placeholders: &Placeholders) -> Result<(), FhirError> {
+        let operations = match self {
+            Self::Json(operations) => operations.as_array_mut(),
+            Self::FhirPath(parameters) => {
+                parameters.get_mut("parameter").and_then(Value::as_array_mut)
+            }
+            Self::Merge(_) | Self::Attendance(_) => None,
+        };
+        operations.into_iter().flatten().try_for_each(|one| resolve_in(one, false, placeholders))
+    }
+
     fn apply(&self, resource: &Value) -> Result<Value, FhirError> {
         let changed = match self {
             Self::Json(patch) => json_patch(resource, patch),
@@ -125,6 +141,42 @@ impl Patch {
             Self::Attendance(attendance) => return telemedicine::apply(resource, attendance),
         };
         changed.map_err(|error| refusal(&error))
+    }
+}
+
+/// Resolves the references in one operation of a JSON Patch or FHIRPath Patch. `is_link`: a string
+/// at this position is the value of a `reference` or `url` element.
+fn resolve_in(
+    value: &mut Value,
+    is_link: bool,
+    placeholders: &Placeholders,
+) -> Result<(), FhirError> {
+    let names_link = |path: &Value| {
+        let last = path.as_str().and_then(|path| path.rsplit(['/', '.']).next());
+        matches!(last, Some("reference" | "url"))
+    };
+    match value {
+        Value::String(text) if is_link => placeholders.resolve_reference(text),
+        Value::Array(items) => {
+            let is_target = |part: &Value| {
+                (part["name"] == "path" || part["name"] == "name")
+                    && names_link(&part["valueString"])
+            };
+            let sets_link = items.iter().any(is_target);
+            items.iter_mut().try_for_each(|item| {
+                let is_link = sets_link && item["name"] == "value";
+                resolve_in(item, is_link, placeholders)
+            })
+        }
+        Value::Object(members) => {
+            let is_target = |name: &str| members.get(name).is_some_and(names_link);
+            let sets_link = is_link || is_target("path") || is_target("name");
+            members.iter_mut().try_for_each(|(name, member)| {
+                let is_link = name == "reference" || sets_link && name.starts_with("value");
+                resolve_in(member, is_link, placeholders)
+            })
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(()),
     }
 }
 

@@ -17,7 +17,7 @@ use schema_types::ids::{EncounterId, EntityId, EntityKind, MessageDigest};
 use schema_types::patient::{EncounterStatus, MonitoringPlan};
 use serde_json::Value;
 
-use super::address::{self, AddressClaim};
+use super::address::{self, AddressClaim, FormerOwner};
 use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
 use super::place::{self, OwnerError};
@@ -26,6 +26,7 @@ use super::{derived, found, index, person_news, telemedicine, whom};
 use crate::error::ApiError;
 use crate::subscriptions::register::{SUBSCRIPTION, register};
 use crate::subscriptions::removed;
+use crate::test_data;
 
 /// Bytes of a ward's name; facilities refuse longer ones.
 const WARD_BYTES_MAX: usize = 200;
@@ -60,7 +61,7 @@ pub(crate) struct PlannedWrite {
     pub(crate) preconditions: Vec<Precondition>,
     pub(crate) follow_ups: Vec<FollowUp>,
     /// The former owner, from whom the resource is taken in the same commit.
-    pub(crate) moved_from: Option<EntityId>,
+    pub(crate) moved_from: Option<FormerOwner>,
     /// What follows from it, in the same commit.
     pub(crate) companions: Vec<PlannedWrite>,
     /// Whether it is created on a condition, which another request may be faster with.
@@ -144,6 +145,7 @@ pub(crate) async fn plan(
     let (claim, recorded) =
         addressed(exchange, snapshot, (&owner, resource_type, &id), &wanted).await?;
     let AddressClaim { mut rows, mut preconditions, moved_from, former } = claim;
+    test_data::check_resource(&exchange.gateway, (&owner, wanted.resource), former.as_ref())?;
     let labelled = recorded.as_ref().and_then(|recorded| recorded.labelled(wanted.resource));
     let wanted = WriteRequest { resource: labelled.as_ref().unwrap_or(wanted.resource), ..wanted };
     if labelled.is_some() {
@@ -173,7 +175,8 @@ pub(crate) async fn plan(
     // Where the client expects no version, whoever was faster with a companion is no reason to
     // refuse it: everything is planned again.
     let has_condition = companions.iter().any(|one| one.write.if_match.is_some());
-    let is_rebased = recorded.is_some() || (has_condition && wanted.if_match.is_none());
+    let is_raceable = has_condition || moved_from.is_some();
+    let is_rebased = recorded.is_some() || (is_raceable && wanted.if_match.is_none());
     if let Some(recorded) = recorded {
         // What the client expects was compared with what it was shown.
         (write.follows, write.if_match) = (Some(recorded.version), None);
@@ -209,6 +212,9 @@ async fn addressed(
     }
     let holder = address::holder(snapshot, &exchange.gateway.tenant, address).await?;
     let claim = address::claim(owner, address, holder.as_ref())?;
+    if let Some(former) = &claim.moved_from {
+        former.check(wanted.mode, wanted.if_match)?;
+    }
     let shown = holder.as_ref().and_then(|holder| holder.foreign);
     let is_person = resource_type == "Patient" && claim.moved_from.is_none();
     let is_followed = match &holder {

@@ -20,7 +20,7 @@ use super::identified;
 use super::index;
 use super::person_news;
 use super::store::unexpected;
-use super::stored;
+use super::{stored, versions};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway, Origin};
 use crate::identity::{Authorities, NameMatch, SEVERAL, patient_named};
@@ -129,6 +129,12 @@ pub(crate) async fn read(
         };
         owner = index::owner(&*snapshot, tenant, &key.resource_type, &key.id).await?;
     }
+    let former = match (&owner, version) {
+        (Some(owner), Some(version)) => {
+            versions::former_owner_of(&*snapshot, (&owner.entity, &key), version).await?
+        }
+        _ => None,
+    };
     drop(snapshot);
     if key.resource_type == "Patient" && owner.is_none() {
         return read_person(gateway, caller, key, version).await;
@@ -141,7 +147,11 @@ pub(crate) async fn read(
         return Err(refused(gateway, caller, (entity, &operation), error).await);
     };
     check_read(gateway, caller, (&owner.entity, &key), version).await?;
-    let shown = stored_version(gateway, &owner.entity, &key, version).await?;
+    if let Some(former) = &former {
+        check_read(gateway, caller, (former, &key), version).await?;
+    }
+    let owner = former.unwrap_or(owner.entity);
+    let shown = stored_version(gateway, &owner, &key, version).await?;
     Ok(FoundResource { resource: stored::for_purpose(shown.resource, &caller.purpose), ..shown })
 }
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::resource::ResourceWrite as SharedWrite;
-use actors_core::{AuditNote, Authority, Rejection};
+use actors_core::resource::{ResourceFacts, ResourceWrite as SharedWrite, TRANSFERRED};
+use actors_core::{AuditNote, Authority, RecordForm, Rejection};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
@@ -16,6 +16,7 @@ use schema_types::clinical::{Provenance, ResourceKey};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, EntityKind};
 
+use super::address::FormerOwner;
 use super::exchange::Exchange;
 use super::plan::{FollowUp, PlannedWrite};
 use crate::gateway::{Caller, Origin};
@@ -66,7 +67,7 @@ pub(crate) async fn store(
     let mut follow_ups = Vec::new();
     for mut plan in with_companions(planned)? {
         follow_ups.append(&mut plan.0.follow_ups);
-        add(&mut parts, plan);
+        add(&mut parts, plan, exchange.gateway.runtime.record_form());
     }
     let order: Vec<(EntityId, Vec<PlacedKey>)> = parts
         .iter()
@@ -133,19 +134,23 @@ fn with_companions(planned: Vec<PlannedWrite>) -> Result<Vec<(PlannedWrite, bool
     Ok(all)
 }
 
-fn add(parts: &mut BTreeMap<EntityId, OwnerWrites>, (plan, is_asked): (PlannedWrite, bool)) {
+fn add(
+    parts: &mut BTreeMap<EntityId, OwnerWrites>,
+    (plan, is_asked): (PlannedWrite, bool),
+    form: RecordForm,
+) {
     let PlannedWrite { index, owner, mut write, rows, preconditions, moved_from, .. } = plan;
-    if let Some(former) = moved_from {
-        let key = write.key.clone();
-        let mut taken = ResourceWrite::new(
-            key,
-            WriteMode::Delete,
-            Vec::new(),
-            actors_patient::command::ResourceFacts::default(),
-        );
-        // The version that the client knows is the former owner's.
-        taken.if_match = write.if_match.take();
-        parts.entry(former).or_default().writes.push((None, taken));
+    if let Some(FormerOwner { entity, version, is_deleted }) = moved_from {
+        let mut facts = ResourceFacts::default();
+        // Earlier releases cannot continue the count (UPG-1).
+        if form >= RecordForm::Fourth {
+            write.mode = WriteMode::Transfer { version, is_deleted };
+            TRANSFERRED.clone_into(&mut facts.status);
+        }
+        let mut removal =
+            ResourceWrite::new(write.key.clone(), WriteMode::Delete, Vec::new(), facts);
+        (removal.if_match, write.if_match) = (Some(version), None);
+        parts.entry(entity).or_default().writes.push((None, removal));
     }
     let part = parts.entry(owner).or_default();
     part.writes.push((is_asked.then_some(index), write));

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use actors_core::RECORD_CONSENT;
 use axum::response::Response;
 use bytes::Bytes;
+use futures::FutureExt as _;
 use schema_fhir::bundle::if_match_version;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
@@ -151,19 +152,21 @@ async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, 
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     let may = may_write(exchange, &sent.method, (&entity, &operation));
     check_purpose_and(may, gateway, caller, (entity, &operation)).await?;
+    crate::test_data::check_source(gateway, &exchange.source).await?;
     let if_match = match &sent.if_match {
         Some(tag) => Some(if_match_version(tag, "If-Match")?),
         None => None,
     };
     if let ("POST", ["fhir"]) = (sent.method.as_str(), parts.as_slice()) {
         exchange.patience = Backoff::of_bundle();
-        let processed = Box::pin(bundle::process(exchange)).await?;
+        // Type-erased, or the futures that await this exceed the compiler's recursion limit.
+        let processed = bundle::process(exchange).boxed().await?;
         return Ok(respond::bundle_response(&processed));
     }
     let written = if is_conditional {
-        Box::pin(write_matches(exchange, sent, (&parts, query), if_match)).await?
+        write_matches(exchange, sent, (&parts, query), if_match).boxed().await?
     } else {
-        Box::pin(write_one(exchange, sent, &parts, if_match)).await?
+        write_one(exchange, sent, &parts, if_match).boxed().await?
     };
     respond::written(exchange, written).await
 }

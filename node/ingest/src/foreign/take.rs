@@ -31,6 +31,7 @@ use crate::fhir::read::{accessed, check_purpose_and};
 use crate::fhir::refuse::{CHANNEL, RequestTarget};
 use crate::gateway::{Caller, Gateway};
 use crate::quarantine::{self, RefusedInput};
+use crate::test_data;
 
 /// Estimated bytes of a resource in the response to a dry run, which has its body.
 const TRIED_RESOURCE_BYTES: usize = 4_096;
@@ -117,6 +118,7 @@ pub(crate) async fn replay(
     }
     if file.format == Format::DeviceMessages {
         check(gateway, caller, file).await?;
+        test_data::check_source(gateway, &file.source).await?;
         let left = device_feed::take_file(gateway, caller, file).await?.left;
         return left.first().map_or(Ok(()), |first| Err(refusal(first, left.len())));
     }
@@ -212,6 +214,9 @@ async fn take_messages(
     file: &ForeignFile,
 ) -> Result<TakenFile, ApiError> {
     check(gateway, caller, file).await?;
+    if let Err(error) = test_data::check_source(gateway, &file.source).await {
+        return Err(keep(gateway, caller, file, (&file.bytes, error)).await);
+    }
     let mut taken = match device_feed::take_file(gateway, caller, file).await {
         Ok(taken) => taken,
         Err(error) => return Err(keep(gateway, caller, file, (&file.bytes, error)).await),
@@ -240,6 +245,8 @@ async fn read_file(
     file: &ForeignFile,
     mapping: Option<&str>,
 ) -> Result<FileParts, ApiError> {
+    test_data::check_source(gateway, &file.source).await?;
+    let accepts_test_data = gateway.limits.accepts_test_data;
     let knowledge = gateway.registry.current(gateway).await?;
     let source = knowledge.sources.get(file.source.as_str());
     let zone = source.and_then(|source| SourceZone::named(&source.profile.time_zone));
@@ -248,18 +255,22 @@ async fn read_file(
     let zone = zone.unwrap_or_else(|| gateway.limits.zone());
     let (file, received_at) = (file.clone(), gateway.runtime.now());
     let read = move || {
+        let screen = test_data::Screen::of(&file, accepts_test_data)?;
         let reading = Reading {
             source: file.source.as_str(),
             received_at,
             east_seconds: &|local| zone.east_seconds_at(local),
         };
-        read::read(file.format, &file.bytes, (&reading, &mapping), file.patient.as_ref())
+        let read =
+            read::read(file.format, &file.bytes, (&reading, &mapping), file.patient.as_ref());
+        Ok::<_, ApiError>((read, screen))
     };
     let read = gateway.offload.run(read).await;
-    let read = read.map_err(|_| actors_runtime::SubmitError::OutcomeUnknown)?;
+    let (read, screen) = read.map_err(|_| actors_runtime::SubmitError::OutcomeUnknown)??;
     let names = source.map(|source| source.profile.authorities.clone()).unwrap_or_default();
     let parts = read.map_err(|refusal| refused(&refusal))?.map(move |part| {
         let mut part = part.map_err(|refusal| refused(&refusal))?;
+        screen.apply(&mut part);
         let called = |system: &str| {
             let name = names.get(system)?;
             Some(knowledge.authorities.uri(name).unwrap_or_else(|| name.clone()))

@@ -1,22 +1,26 @@
 //! Drafts to a bundle: every draft gets the id that it had when it came before, references between
 //! drafts become references between resources, and a Provenance names the bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actors_store::Snapshot;
 use chrono::{DateTime, SecondsFormat};
+use futures::FutureExt as _;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use schema_drafts::{Draft, DraftName, Part, linked};
+use schema_drafts::{Draft, DraftName, Format, Part, link, linked};
 use schema_types::ids::{EntityId, MessageDigest, SourceId};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
+use super::items::Items;
 use super::known::{self, STATED_AT, Standing};
 use super::{Change, TakenResource};
 use crate::error::ApiError;
+use crate::fhir::bundle_ids::each_reference;
 use crate::fhir::derived::derived_id;
 use crate::fhir::index;
 use crate::gateway::Gateway;
+use crate::merged;
 
 /// The system of the identifiers of messages and files: the SHA-256 of their bytes.
 const MESSAGES: &str = "urn:medulla:message";
@@ -30,6 +34,9 @@ const LISTED: [&str; 7] = [
     "Practitioner",
     "PractitionerRole",
 ];
+
+/// Formats whose names of drafts are numbers that senders reuse.
+const ITEM_FORMATS: [Format; 3] = [Format::X12, Format::Cda, Format::Table];
 
 /// A part on its way into the store.
 pub(super) struct Transaction {
@@ -56,6 +63,15 @@ struct NamedDraft<'a> {
     id: String,
     is_person: bool,
     change: Change,
+    /// The record that has the item, if that is one which is merged with the patient's.
+    merged_owner: Option<EntityId>,
+}
+
+/// The references that links between drafts become.
+type References = BTreeMap<String, String>;
+
+fn link_of(draft: &Draft) -> String {
+    link(draft.resource_type(), &draft.name)
 }
 
 /// Makes the bundle of a part.
@@ -75,14 +91,18 @@ pub(super) async fn transaction(
     for draft in &part.drafts {
         named.push(name(gateway, snapshot, draft, sent.source).await?);
     }
-    let references: BTreeMap<(&str, &DraftName), &str> = named
-        .iter()
-        .map(|one| ((one.draft.resource_type(), &one.draft.name), one.reference.as_str()))
-        .collect();
+    let mut references: References =
+        named.iter().map(|one| (link_of(one.draft), one.reference.clone())).collect();
+    if ITEM_FORMATS.iter().any(|format| format.as_str() == sent.format) {
+        locate(gateway, snapshot, (&mut named, &mut references), sent.source).boxed().await?;
+    }
     let (mut entries, mut written, mut settled) = (Vec::new(), Vec::new(), Vec::new());
     for one in &named {
         let mut resource = one.draft.resource.expose().clone();
         refer(&mut resource, &references, sent.source);
+        if let Some(owner) = &one.merged_owner {
+            refer_to_owner(&mut resource, &named, owner);
+        }
         let mut change = one.change;
         if change == Change::Updated {
             let key = (one.draft.resource_type(), one.id.as_str());
@@ -132,7 +152,14 @@ async fn name<'a>(
     let (kind, resource) = (draft.resource_type(), draft.resource.expose());
     let there = |id: String| {
         let reference = format!("{kind}/{id}");
-        NamedDraft { draft, reference, id, is_person: false, change: Change::None }
+        NamedDraft {
+            draft,
+            reference,
+            id,
+            is_person: false,
+            change: Change::None,
+            merged_owner: None,
+        }
     };
     if kind == "Patient" {
         let found = known::person(gateway, snapshot, (&draft.place, resource)).await?;
@@ -143,7 +170,7 @@ async fn name<'a>(
         let (system, value) = index::identifiers(resource).into_iter().next().unwrap_or_default();
         let id = derived_id(&[b"Patient", system.as_bytes(), value.as_bytes()]);
         let reference = format!("urn:uuid:{id}");
-        return Ok(NamedDraft { draft, reference, id, is_person: true, change: Change::Created });
+        return Ok(NamedDraft { reference, is_person: true, change: Change::Created, ..there(id) });
     }
     if LISTED.contains(&kind)
         && let Some(id) = known::listed(gateway, kind, resource).await?
@@ -153,6 +180,73 @@ async fn name<'a>(
     let id = id_of(kind, &draft.name, source);
     // Whether it is there is seen when its references are in place.
     Ok(NamedDraft { change: Change::Updated, ..there(id) })
+}
+
+/// Gives the items among the drafts their ids, and resolves their links to other files.
+async fn locate(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    (named, references): (&mut [NamedDraft<'_>], &mut References),
+    source: &SourceId,
+) -> Result<(), ApiError> {
+    let patients = named.iter().filter(|one| one.draft.resource_type() == "Patient");
+    let patients: Vec<EntityId> = patients.map(|one| gateway.patient(&one.id)).collect();
+    let mut items = Items { gateway, snapshot, records: Vec::new(), used: BTreeSet::new() };
+    for patient in &patients {
+        items.records.extend(merged::records(snapshot, patient).await?);
+    }
+    let is_item = |one: &&mut NamedDraft<'_>| {
+        one.change == Change::Updated && !LISTED.contains(&one.draft.resource_type())
+    };
+    let mut drafts: Vec<&mut NamedDraft<'_>> = named.iter_mut().filter(is_item).collect();
+    // A response is identified by its claim.
+    drafts.sort_by_key(|one| one.draft.resource_type() != "Claim");
+    items.used.extend(drafts.iter().map(|one| one.id.clone()));
+    for one in drafts {
+        let (kind, draft) = (one.draft.resource_type(), one.draft.resource.expose());
+        let mut resource = draft.clone();
+        refer(&mut resource, references, source);
+        for text in outside_links(draft, references) {
+            let Some((target, name)) = linked(&text) else { continue };
+            let first = id_of(target, &name, source);
+            let id = match target {
+                "Claim" => items.answered(&first, &resource).await?,
+                _ => items.referred(target, &first).await?,
+            };
+            references.insert(text.clone(), format!("{target}/{id}"));
+        }
+        let mut resource = draft.clone();
+        refer(&mut resource, references, source);
+        let (id, owner) = items.locate((kind, &one.id), (&resource, &one.draft.place)).await?;
+        items.used.insert(id.clone());
+        one.reference = format!("{kind}/{id}");
+        one.id = id;
+        one.merged_owner =
+            owner.filter(|owner| items.records.contains(owner) && !patients.contains(owner));
+        references.insert(link_of(one.draft), one.reference.clone());
+    }
+    Ok(())
+}
+
+/// The links of a draft that lead out of its part and are not resolved yet.
+fn outside_links(resource: &Value, references: &References) -> BTreeSet<String> {
+    let mut links = BTreeSet::new();
+    each_reference(resource, &mut |text| {
+        links.extend((!references.contains_key(text)).then(|| text.to_owned()));
+    });
+    links
+}
+
+/// Keeps an item in the merged record that has it, so that an unmerge separates it again.
+fn refer_to_owner(resource: &mut Value, named: &[NamedDraft<'_>], owner: &EntityId) {
+    let patients = named.iter().filter(|one| one.draft.resource_type() == "Patient");
+    let patients: Vec<&str> = patients.map(|one| one.reference.as_str()).collect();
+    for member in ["subject", "patient", "beneficiary", "for"] {
+        let reference = resource.get_mut(member).and_then(|one| one.get_mut("reference"));
+        if let Some(text) = reference.filter(|text| patients.iter().any(|one| **text == **one)) {
+            *text = json!(format!("Patient/{}", owner.key()));
+        }
+    }
 }
 
 /// The id of what a sender calls so, whether it is there or comes later.
@@ -171,6 +265,7 @@ fn entry(named: &NamedDraft<'_>, mut resource: Value, stated_at: Option<Timestam
         let (system, value) = index::identifiers(&resource).into_iter().next().unwrap_or_default();
         let encoded = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
         let condition = format!("identifier={}%7C{}", encoded(system), encoded(value));
+        resource["id"] = json!(id);
         let request = json!({ "method": "POST", "url": kind, "ifNoneExist": condition });
         return json!({ "fullUrl": reference, "resource": resource, "request": request });
     }
@@ -210,13 +305,13 @@ fn provenance(id: &str, named: &[NamedDraft<'_>], sent: &Sent<'_>) -> Value {
 
 /// Puts real references in the place of links between drafts. A link can lead out of the part, as a
 /// payment does to its claim, which another file brings.
-fn refer(value: &mut Value, references: &BTreeMap<(&str, &DraftName), &str>, source: &SourceId) {
+fn refer(value: &mut Value, references: &References, source: &SourceId) {
     match value {
         Value::Object(members) => {
             if let Some(Value::String(text)) = members.get_mut("reference")
                 && let Some((kind, name)) = linked(text)
             {
-                let known = references.get(&(kind, &name)).map(|known| (*known).to_owned());
+                let known = references.get(text.as_str()).cloned();
                 *text = known.unwrap_or_else(|| format!("{kind}/{}", id_of(kind, &name, source)));
             }
             members.values_mut().for_each(|member| refer(member, references, source));

@@ -1,15 +1,16 @@
 //! The FHIR resources that a message amounts to, after the maps of HL7's v2-to-FHIR project. They
 //! go into the commit of the message's own command. What a FHIR client wrote of the same thing
-//! stays, and what cannot be mapped is left out: the message counts.
+//! stays. What cannot be mapped is left out, and the message is also quarantined (LOSS-1).
 //!
 //! | module | what it maps |
 //! |---|---|
-//! | `tables`, `datatypes`, `directory` | codes, data types, and who or what is referred to |
+//! | `tables`, `datatypes`, `directory`, `referenced` | codes, data types, and who or what is referred to |
 //! | `findings`, `people`, `report` | DG1, AL1, IAM; NK1, IN1; OBR |
 //! | `results` | the reports of a message, and what they tell of orders and specimens |
 //! | `visit`, `places`, `stay` | PV1, PV2 and ROL with the movements of the stay |
 //! | `person` | PID, where FHIR wrote a Patient |
 //! | `mapped`, `listed` | what `schema-v2map` makes of everything else: of patients, and of none |
+//! | `item_identity`, `item_codes`, `item_lookup` | which stored item a segment is about |
 //! | `stated` | when a sender stated what a resource says |
 //! | `made` | the resources of one step, until they are written |
 //! | `older` | the stays that earlier versions took in |
@@ -17,6 +18,9 @@
 mod datatypes;
 mod directory;
 mod findings;
+mod item_codes;
+mod item_identity;
+mod item_lookup;
 mod listed;
 mod made;
 mod mapped;
@@ -24,6 +28,7 @@ mod older;
 mod people;
 mod person;
 mod places;
+mod referenced;
 mod report;
 mod results;
 mod stated;
@@ -39,6 +44,7 @@ use actors_patient::{Event, Patient};
 use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
 use datatypes::Mapping;
+use futures::FutureExt as _;
 use made::{Draft, Drafts};
 use report::numbered_orders;
 use schema_fhir::render::encounter_id;
@@ -118,7 +124,7 @@ pub(super) async fn add_resources(
         return Ok(());
     }
     // Large, and a monitor's values need none of it.
-    Box::pin(make_resources(at_hand, plan, &people, is_mapped)).await
+    make_resources(at_hand, plan, &people, is_mapped).boxed().await
 }
 
 async fn make_resources(
@@ -137,10 +143,9 @@ async fn make_resources(
     }
     let is_only = plan.steps.len() == 1;
     for (index, step) in plan.steps.iter_mut().enumerate() {
-        if is_mapped {
-            resources.settle_person(step).await?;
-        }
+        resources.settle_person(step).await?;
         resources.keep_stays_apart(step).await?;
+        resources.keep_results_apart(step).await?;
         let drafts = if let Command::ApplyAdt(report) = &step.command {
             let Some(segments) = people.get(index) else { continue };
             resources.of_adt(&step.patient, report, segments).await?
@@ -154,11 +159,7 @@ async fn make_resources(
         } else {
             continue;
         };
-        for made in resources.writes(&step.patient, drafts).await? {
-            step.writes.push(made.write);
-            step.rows.extend(made.rows);
-            step.preconditions.extend(made.preconditions);
-        }
+        step.writes = resources.writes(&step.patient, drafts).await?;
     }
     plan.left.append(&mut resources.left());
     Ok(())
@@ -317,7 +318,7 @@ impl ResourceMaker<'_> {
     ) -> Result<Drafts, SubmitError> {
         let command = Command::ApplyAdt(Box::new(report.clone()));
         let Some(known) = self.rehearse(patient, command).await? else {
-            return Ok(Drafts::default());
+            return Ok(Drafts::new(patient, &[], false));
         };
         let KnownThen { state, stays } = known;
         let movement = report.movement.as_ref().map(|(id, _)| id);
@@ -329,9 +330,7 @@ impl ResourceMaker<'_> {
             .unwrap_or_default();
         let mut drafts = Drafts::new(patient, &report.labels, is_overtaken(&state, report));
         let mut words = self.mapping.visit(segments);
-        for made in self.found(segments, &shown_as, &mut words, patient) {
-            drafts.add(self, made).await?;
-        }
+        words.diagnoses.extend(self.add_findings(&mut drafts, segments, &shown_as).await?);
         for other in stays.iter().filter(|one| Some(*one) != stay.as_ref()) {
             let words = VisitWords::default();
             self.stay(&mut drafts, (patient, other), &state, words).await?;
@@ -352,36 +351,39 @@ impl ResourceMaker<'_> {
         Ok(drafts)
     }
 
-    /// Diagnoses, allergies, next of kin and coverage; the stay refers to its diagnoses.
-    fn found(
+    /// Adds diagnoses, allergies, next of kin and coverage; returns `Encounter.diagnosis`.
+    async fn add_findings(
         &self,
+        drafts: &mut Drafts,
         segments: &[Segment<'_>],
         stay: &str,
-        words: &mut VisitWords,
-        patient: &EntityId,
-    ) -> Vec<MadeResource> {
-        let mut found = Vec::new();
+    ) -> Result<Vec<Value>, SubmitError> {
+        let mut diagnoses = Vec::new();
         for segment in segments {
-            match segment.name().as_str() {
-                "DG1" => {
-                    let Some(said) = self.mapping.diagnosis(segment, stay) else { continue };
-                    let id = said.condition.ids(patient).into_iter().next().unwrap_or_default();
-                    let mut entry = said.role;
-                    if let Some(map) = entry.as_object_mut() {
-                        let reference = json!({ "reference": format!("Condition/{id}") });
-                        map.shift_insert(0, "condition".to_owned(), reference);
-                    }
-                    words.diagnoses.extend(datatypes::compact(entry));
-                    found.push(said.condition);
-                }
-                "AL1" => found.extend(self.mapping.allergy(segment)),
-                "IAM" => found.extend(self.mapping.allergy_action(segment)),
-                "NK1" => found.extend(self.mapping.related_person(segment)),
-                "IN1" => found.extend(self.mapping.coverage(segment, patient.key())),
-                _ => {}
+            let (made, role) = match segment.name().as_str() {
+                "DG1" => self
+                    .mapping
+                    .diagnosis(segment, stay)
+                    .map(|one| (one.condition, one.role))
+                    .unzip(),
+                "AL1" => (self.mapping.allergy(segment), None),
+                "IAM" => (self.mapping.allergy_action(segment), None),
+                "NK1" => (self.mapping.related_person(segment), None),
+                "IN1" => (self.mapping.coverage(segment, drafts.items.patient().key()), None),
+                _ => continue,
+            };
+            let Some(made) = made else {
+                self.leave(findings::unreadable(segment));
+                continue;
+            };
+            let id = drafts.add(self, made.at(segment)).await?;
+            if let (Some(id), Some(Value::Object(mut entry))) = (id, role) {
+                let reference = json!({ "reference": format!("Condition/{id}") });
+                entry.shift_insert(0, "condition".to_owned(), reference);
+                diagnoses.extend(datatypes::compact(Value::Object(entry)));
             }
         }
-        found
+        Ok(diagnoses)
     }
 
     /// The Encounter of a stay, with what was written of it before.
@@ -421,19 +423,13 @@ impl ResourceMaker<'_> {
         drafts: Drafts,
     ) -> Result<Vec<MadeWrite>, SubmitError> {
         let mut writes = Vec::new();
-        for Draft { body, version, position, .. } in drafts.changed(self).await? {
-            let resource_type = body.get("resourceType").and_then(Value::as_str).unwrap_or("");
-            let resource_type = resource_type.to_owned();
-            let body = (patient, Value::Object(body));
+        for Draft { body, version, position, owner, .. } in drafts.changed(self).await? {
+            let body = (owner.as_ref().unwrap_or(patient), Value::Object(body));
             match self.maker.plan(self.snapshot, body, version).await {
                 Ok(made) => writes.push(made),
                 Err(error) if error.concerns_content() => {
-                    let place = error.problems.first().map(|problem| problem.path.clone());
-                    let (code, place) = (error.code, place.unwrap_or_default());
-                    tracing::warn!(%code, resource_type, place, "a resource is left out");
                     let reason = "what the segment says makes no valid resource; it is left out";
-                    let left = position.map(|position| Hl7Error::data_type(position, reason));
-                    self.leave(left);
+                    self.leave([Hl7Error::data_type(position.unwrap_or_default(), reason)]);
                 }
                 // The store cannot be read, or changed meanwhile: the message is planned again.
                 Err(_) => return Err(SubmitError::Precondition),

@@ -74,13 +74,14 @@ impl From<SubmitError> for MessageFailure {
         // A twin that is gone again: nothing is known but that nothing was done.
         let is_twin = matches!(error, SubmitError::Precondition);
         let code = if is_twin { ErrorCode::Overloaded } else { error.code() };
-        let is_transient = is_twin || error.is_transient();
+        let is_transient = is_twin || error.is_transient() || code == ErrorCode::ClusterRefused;
         let reason = if is_transient { format!("retry: {error}") } else { error.to_string() };
         Self {
             code,
             position: MessagePosition::default(),
             reason,
-            answer: AckCode::Error,
+            // HL7 2.9.2.2: `AR` is for reasons unrelated to the content, and senders retry it.
+            answer: if is_transient { AckCode::Reject } else { AckCode::Error },
             is_transient,
         }
     }

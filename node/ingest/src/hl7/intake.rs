@@ -8,15 +8,16 @@
 //!
 //! What few messages need is awaited on the heap: a future has room for its largest branch.
 
+mod resources;
+
 use actors_patient::Patient;
 use actors_patient::command::{Changes, Command, Reply};
 use actors_runtime::{Attachments, Outcome, Precondition, SubmitError, Urgency};
 use actors_store::{Mutation, keys};
 use bytes::Bytes;
 use schema_hl7::time::SourceZone;
-use schema_hl7::{AckRefusal, DecodedMessage, Header, Hl7Error, MessagePosition};
+use schema_hl7::{DecodedMessage, Header, Hl7Error, MessagePosition};
 use schema_types::audit::{AuditAction, AuditOutcome};
-use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest};
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -127,6 +128,8 @@ struct CommandContext {
 struct CommandRows {
     rows: Vec<Mutation>,
     preconditions: Vec<Precondition>,
+    /// Distinguishes the commands that store the remaining resources of a step; otherwise empty.
+    continuation: String,
 }
 
 struct Intake<'a> {
@@ -157,9 +160,12 @@ impl Intake<'_> {
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             odd.warnings = message.warnings().iter().cloned().chain(found).collect();
             let mut plan = self.plan(payload).await?;
-            self.add_resources(&mut plan, (zone, received_at)).await?;
+            match self.add_resources(&mut plan, (zone, received_at)).await {
+                Err(SubmitError::Precondition) => continue,
+                result => result?,
+            }
             odd.warnings.append(&mut plan.left);
-            odd.warnings.sort_by_key(|warning| !is_left_out(warning));
+            odd.warnings.sort_by_key(|warning| !warning.is_left_out());
             if odd.kept.is_none() {
                 odd.kept = self.keep_left_out(&odd.warnings).await?;
             }
@@ -226,10 +232,10 @@ impl Intake<'_> {
 
     /// Keeps the message for a person when a part of it is not taken: the same bytes wait once.
     async fn keep_left_out(&self, warnings: &[Hl7Error]) -> Result<Option<u64>, MessageFailure> {
-        let Some(first) = warnings.iter().find(|warning| is_left_out(warning)) else {
+        let Some(first) = warnings.iter().find(|warning| warning.is_left_out()) else {
             return Ok(None);
         };
-        let more = warnings.iter().filter(|warning| is_left_out(warning)).count() - 1;
+        let more = warnings.iter().filter(|warning| warning.is_left_out()).count() - 1;
         let further = if more > 0 { format!("; {more} more") } else { String::new() };
         let refused = RefusedInput {
             source: bounded_source(&self.reading.header.source),
@@ -307,14 +313,14 @@ impl Intake<'_> {
         let curves = device_feed::curves(steps.iter().flat_map(PlannedCommand::observations));
         let mut changed = Vec::new();
         for (index, step) in steps.into_iter().enumerate() {
-            let is_marked = index + 1 == count;
-            let mut rows: Vec<Mutation> = is_marked.then(|| mark.clone()).into_iter().collect();
+            let mark = (index + 1 == count).then_some(&mark);
+            let mut rows = Vec::new();
             if index == 0 {
                 rows.extend(named.learned.iter().cloned());
                 rows.extend(suspects.iter().flat_map(|(one, other)| suspect_rows(one, other)));
             }
             let patient = step.patient.clone();
-            match self.submit_step(step, index, (named, &rows)).await? {
+            match self.submit_step((step, index), named, (rows, mark)).await? {
                 CommandEffect::Now(changes) => changed.push((patient, changes)),
                 CommandEffect::Before => {}
             }
@@ -349,49 +355,6 @@ impl Intake<'_> {
         Ok(IntakeOutcome::Accepted(Vec::new()))
     }
 
-    /// With its resources; without them where they are the reason that it is refused.
-    async fn submit_step(
-        &self,
-        step: PlannedCommand,
-        index: usize,
-        (named, rows): (&CommandContext, &[Mutation]),
-    ) -> Result<CommandEffect, SubmitError> {
-        let PlannedCommand { patient, command, otherwise, writes, is_of_resources, .. } = step;
-        let absent = Precondition::Absent(named.mark.clone());
-        let plain = CommandRows { rows: rows.to_vec(), preconditions: vec![absent] };
-        if !writes.is_empty() {
-            let mut with = plain.clone();
-            with.rows.extend(step.rows);
-            with.preconditions.extend(step.preconditions);
-            let report = Box::new(command.clone());
-            let command = Command::ReportWithResources { report, writes };
-            match self.submit_command((&patient, &command), index, (named, &with)).await {
-                Err(SubmitError::Rejected(refused))
-                    if refused.code == ErrorCode::FhirVersionConflict =>
-                {
-                    return Err(SubmitError::Precondition);
-                }
-                result if is_of_resources => return result,
-                Err(SubmitError::Rejected(refused)) => {
-                    tracing::warn!(code = %refused.code, "a message is taken without resources");
-                }
-                Err(SubmitError::TooLarge { bytes }) => {
-                    tracing::warn!(bytes, "a message is taken without resources");
-                }
-                result => return result,
-            }
-        }
-        let first = self.submit_command((&patient, &command), index, (named, &plain)).await;
-        match (&first, &otherwise) {
-            (Err(SubmitError::Rejected(rejection)), Some((code, patient, command)))
-                if rejection.code == *code =>
-            {
-                self.submit_command((patient, command), index, (named, &plain)).await
-            }
-            _ => first,
-        }
-    }
-
     /// A command that was not done, or nobody knows, is asked for once more under its name.
     async fn submit_command(
         &self,
@@ -420,7 +383,7 @@ impl Intake<'_> {
         index: usize,
         (named, with): (&CommandContext, &CommandRows),
     ) -> Result<CommandEffect, SubmitError> {
-        let origin = self.origin(&named.suffix, index);
+        let origin = self.origin(&[&*named.suffix, &with.continuation].concat(), index);
         let envelope =
             self.gateway.envelope(self.caller, &origin, patient.clone(), command.clone());
         let report = if let Command::ReportWithResources { report, .. } = command {
@@ -433,7 +396,8 @@ impl Intake<'_> {
         let attachments = Attachments {
             once: true,
             // With the first effect that refers to it.
-            archive: (index == 0).then(|| Bytes::copy_from_slice(self.sent.raw)),
+            archive: (index == 0 && with.continuation.is_empty())
+                .then(|| Bytes::copy_from_slice(self.sent.raw)),
             rows: with.rows.clone(),
             preconditions: with.preconditions.clone(),
             urgency,
@@ -461,19 +425,4 @@ impl Intake<'_> {
             message: Some(self.sent.digest),
         }
     }
-}
-
-/// Whether a warning is about something that is missing from the record now, rather than about an
-/// odd way to write it.
-pub(super) fn is_left_out(warning: &Hl7Error) -> bool {
-    let is_missing = matches!(
-        warning.code,
-        ErrorCode::Hl7DataType
-            | ErrorCode::Hl7FieldMissing
-            | ErrorCode::Hl7SegmentMissing
-            | ErrorCode::Hl7UnsupportedEvent
-            | ErrorCode::ClinicalUnit
-            | ErrorCode::ClinicalImplausible
-    );
-    is_missing && warning.refusal != AckRefusal::Understood
 }

@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use actors_patient::command::{AdtReport, Command, ObservationReport, ResourceWrite};
-use actors_runtime::{Precondition, SubmitError, query};
-use actors_store::Mutation;
+use actors_patient::command::{AdtReport, Command, ObservationReport};
+use actors_runtime::{SubmitError, query};
 use schema_hl7::typed::{Adt, RecordMerge, Results};
 use schema_hl7::{Header, Hl7Error, MessageContent, MessagePosition, PatientIdentity};
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, Provenance};
@@ -18,6 +17,7 @@ use schema_wire::journal::StoredBody;
 
 use super::failure::MessageFailure;
 use super::limits::IDENTIFIER_BYTES_MAX;
+use crate::fhir::derived::MadeWrite;
 use crate::identity::{PatientResolver, ResolvedPatient};
 
 /// One command to one patient.
@@ -28,12 +28,8 @@ pub(super) struct PlannedCommand {
     /// What to ask instead when the patient refuses with this code: an A37 does not say which of
     /// the two records survived, and a number may be another person's.
     pub(super) otherwise: Option<(ErrorCode, EntityId, Command)>,
-    /// The FHIR resources that it amounts to; left out when the patient refuses them.
-    pub(super) writes: Vec<ResourceWrite>,
-    /// What goes into their commit.
-    pub(super) rows: Vec<Mutation>,
-    /// What must hold for them.
-    pub(super) preconditions: Vec<Precondition>,
+    /// The FHIR resources that it amounts to, in this record and in those merged with it.
+    pub(super) writes: Vec<MadeWrite>,
     /// Whether they are what the message is about: without them it is not taken.
     pub(super) is_of_resources: bool,
     /// Where the message speaks of the person.
@@ -318,8 +314,6 @@ impl PlannedCommand {
             command,
             otherwise: None,
             writes: Vec::new(),
-            rows: Vec::new(),
-            preconditions: Vec::new(),
             is_of_resources: false,
             named: NamedPerson::default(),
         }

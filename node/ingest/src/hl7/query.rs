@@ -115,7 +115,7 @@ type Answered = Result<Answer, Refusal>;
 impl From<ApiError> for Refusal {
     fn from(error: ApiError) -> Self {
         let is_denied = matches!(error.code, ErrorCode::AccessDenied | ErrorCode::PurposeRefused);
-        let status = if is_denied { "AR" } else { "AE" };
+        let status = if is_denied || error.is_transient() { "AR" } else { "AE" };
         Self { status, code: error.code, place: None, reason: error.message }
     }
 }

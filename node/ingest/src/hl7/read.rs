@@ -76,9 +76,11 @@ impl ReadableMessage {
             profile: Arc::clone(&self.profile),
         };
         let (maps, kind) = (&gateway.limits.hl7_maps, &self.header.message_type);
-        decode_under(self.header.clone(), &self.message, &context, &|obx| {
-            !maps.is_no_result(kind, obx)
-        })
+        let mut header = self.header.clone();
+        if gateway.limits.accepts_test_data {
+            header.processing_id.clear();
+        }
+        decode_under(header, &self.message, &context, &|obx| !maps.is_no_result(kind, obx))
     }
 }
 

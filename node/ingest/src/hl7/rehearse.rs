@@ -10,7 +10,6 @@ use schema_types::source::SourceProfile;
 
 use super::as_fhir::{MessageAtHand, add_resources};
 use super::failure::MessageFailure;
-use super::intake::is_left_out;
 use super::plan::{MessagePlan, PlannedCommand, Planner};
 use super::read::ReadableMessage;
 use crate::gateway::{Caller, Gateway};
@@ -80,6 +79,8 @@ async fn play(
     for step in steps {
         let PlannedCommand { patient, command, otherwise, writes, is_of_resources, .. } = step;
         let report = Box::new(command);
+        let own = writes.into_iter().filter(|made| made.owner == patient);
+        let writes = own.map(|made| made.write).collect();
         let command = match is_of_resources {
             true => Command::ReportWithResources { report, writes },
             false => *report,
@@ -106,7 +107,7 @@ pub(crate) async fn faults(gateway: &Gateway, raw: &[u8]) -> Vec<Hl7Error> {
         }
     };
     match reading.decode(gateway, MessageDigest::of(raw), gateway.runtime.now()) {
-        Ok(incoming) => incoming.warnings.into_iter().filter(is_left_out).collect(),
+        Ok(incoming) => incoming.warnings.into_iter().filter(Hl7Error::is_left_out).collect(),
         Err(error) => vec![error],
     }
 }

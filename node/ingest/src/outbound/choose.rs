@@ -16,7 +16,7 @@ use schema_types::patient::{EncounterStatus, PatientEvent, PatientState};
 use super::limits::RECENT_EVENTS;
 use super::rows::{Enrolled, MessageKind, Outgoing, id_of};
 use crate::gateway::Gateway;
-use crate::hl7::{TakenMessage, is_taken};
+use crate::hl7::{CONTINUATION, TakenMessage, is_taken};
 use crate::subscriptions::rows::{self, Happened};
 
 /// The category of observations that monitors and nurses make all day.
@@ -115,7 +115,7 @@ impl Ear<'_> {
         }
         let has_wards = hearing.iter().any(|(_, one)| !one.wanted.wards.is_empty());
         let wards = if has_wards { self.wards_in(&raw).await? } else { Vec::new() };
-        let has_steps = is_about_several(&raw);
+        let has_steps = is_about_several(&raw) || record.command_id.as_str().contains(CONTINUATION);
         let hex = digest.to_hex();
         let mut heard = Vec::new();
         for (name, one) in hearing {

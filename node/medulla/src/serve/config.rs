@@ -167,6 +167,8 @@ pub(crate) struct IngestSection {
     pub(super) duplicates_review: i32,
     /// Joins records that reach `duplicates_same` without asking a person.
     duplicates_join: bool,
+    /// Stores input that is marked as test data instead of quarantining it. For test systems only.
+    accept_test_data: bool,
 }
 
 impl Default for ServeConfig {
@@ -240,6 +242,7 @@ impl Default for IngestSection {
             duplicates_same: ingest.matching.same,
             duplicates_review: ingest.matching.review,
             duplicates_join: ingest.joins_duplicates,
+            accept_test_data: ingest.accepts_test_data,
         }
     }
 }
@@ -401,6 +404,7 @@ impl ServeConfig {
         ingest.matching.same = self.ingest.duplicates_same;
         ingest.matching.review = self.ingest.duplicates_review;
         ingest.joins_duplicates = self.ingest.duplicates_join;
+        ingest.accepts_test_data = self.ingest.accept_test_data;
         Ok(config)
     }
 }

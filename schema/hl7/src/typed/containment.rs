@@ -5,12 +5,10 @@
 use schema_types::Decimal;
 use schema_types::clinical::ObservationValue;
 use schema_types::ids::EntityId;
-use schema_types::phi::Phi;
 
 use super::Decoder;
 use super::observation::ResultContext;
 use super::value::decimal;
-use crate::limits::NOTE_CHARACTERS_MAX;
 use crate::message::Segment;
 
 /// Numbers of the path of what is measured.
@@ -48,7 +46,7 @@ impl Decoder<'_> {
     pub(super) fn is_about_device(&self, obx: &Segment<'_>, scope: &mut ResultContext<'_>) -> bool {
         let Some(path) = path(obx) else { return false };
         if path.len() > LEVELS {
-            return describes_metric(obx, scope);
+            return describes_metric(self, obx, scope);
         }
         let is_place = path.last().is_some_and(|last| last == "0") && obx.field(5).is_empty();
         if is_place && let Some(device) = self.device(&obx.field(18)) {
@@ -63,7 +61,11 @@ impl Decoder<'_> {
 }
 
 /// The rate of a curve belongs into its value; the rest is a note.
-fn describes_metric(obx: &Segment<'_>, scope: &mut ResultContext<'_>) -> bool {
+fn describes_metric(
+    decoder: &Decoder<'_>,
+    obx: &Segment<'_>,
+    scope: &mut ResultContext<'_>,
+) -> bool {
     let code = obx.field(3);
     let name = [code.component(2).value(), code.component(1).value()]
         .into_iter()
@@ -77,9 +79,6 @@ fn describes_metric(obx: &Segment<'_>, scope: &mut ResultContext<'_>) -> bool {
         *period_ms = (Decimal::from(SECOND_MS) / rate).normalize();
         return true;
     }
-    let before = metric.details.note.expose();
-    let added = [before.as_str(), if before.is_empty() { "" } else { "\n" }, &name, ": "].concat();
-    let note: String = (added + &stated).chars().take(NOTE_CHARACTERS_MAX).collect();
-    metric.details.note = Phi::new(note);
+    decoder.append_note(metric, &format!("{name}: {stated}"), obx);
     true
 }

@@ -124,7 +124,7 @@ impl<'m> Decoder<'m> {
                 "OBX" if self.is_about_device(segment, &mut scope) => {}
                 "OBX" if (self.is_result)(segment) => self.observation(segment, &mut scope),
                 "PRT" => self.add_participant(segment, scope.last_found()),
-                "NTE" => add_note(segment, scope.last_found()),
+                "NTE" => self.add_note(segment, scope.last_found()),
                 _ => {}
             }
         }
@@ -283,17 +283,33 @@ const fn bound_of(stated: Bound, abnormality: Abnormality) -> Bound {
     }
 }
 
-/// NTE-3: a note on the observations before it.
-fn add_note(nte: &Segment<'_>, observations: &mut [Observation]) {
-    let lines: Vec<String> =
-        nte.field(3).repetitions().map(|line| line.text().trim().to_owned()).collect();
-    let note = lines.join("\n");
-    for observation in observations {
+impl Decoder<'_> {
+    /// NTE-3: a note on the observations before it.
+    fn add_note(&self, nte: &Segment<'_>, observations: &mut [Observation]) {
+        let lines: Vec<String> =
+            nte.field(3).repetitions().map(|line| line.text().trim().to_owned()).collect();
+        let note = lines.join("\n");
+        observations.iter_mut().for_each(|one| self.append_note(one, &note, nte));
+    }
+
+    /// Appends a line to the note of an observation, with a warning if it does not fit.
+    pub(super) fn append_note(
+        &self,
+        observation: &mut Observation,
+        line: &str,
+        from: &Segment<'_>,
+    ) {
         let before = observation.details.note.expose();
         let room = NOTE_CHARACTERS_MAX.saturating_sub(before.chars().count());
-        let added = [before.as_str(), if before.is_empty() { "" } else { "\n" }].concat();
-        let note: String = note.chars().take(room).collect();
-        observation.details.note = Phi::new(added + &note);
+        if line.chars().nth(room).is_some() {
+            let reason = "the notes of a result exceed the limit; the rest is left out";
+            self.warn(Hl7Error::data_type(from.position(), reason));
+        }
+        if room > 0 {
+            let separator = if before.is_empty() { "" } else { "\n" };
+            let line: String = line.chars().take(room).collect();
+            observation.details.note = Phi::new([before, separator, &line].concat());
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{list, text};
+use crate::identity::overlap;
 use crate::systems;
 
 /// Claims by id and by number.
@@ -31,25 +32,52 @@ impl<'a> Claims<'a> {
     /// The claim that a payment or response is about.
     pub(super) fn answered_by(&self, answer: &Value) -> Option<usize> {
         let target = answer.get("claim").or_else(|| answer.get("request"))?;
-        if let Some(at) = id_in(text(target, "/reference")).and_then(|id| self.by_id.get(id)) {
-            return Some(*at);
+        let linked = id_in(text(target, "/reference")).and_then(|id| self.by_id.get(id)).copied();
+        if linked.is_some_and(|at| overlap(answer, self.claims[at]) != Some(false)) {
+            return linked;
         }
+        // A response that arrived before its claim may refer to another one with the same number.
         let said = text(target, "/identifier/value");
         let said = if said.is_empty() { number(answer) } else { said };
-        let same: &[usize] = self.by_number.get(said).filter(|_| !said.is_empty())?;
-        if let [only] = same {
-            return Some(*only);
+        let Some(same) = self.by_number.get(said).filter(|_| !said.is_empty()) else {
+            return linked;
+        };
+        if let [only] = same.as_slice() {
+            return linked.or(Some(*only));
         }
-        // Several providers may use the same number.
-        let mut fitting = same.iter().copied().filter(|at| {
-            let Some(claim) = self.claims.get(*at) else { return false };
-            ["/patient/reference", "/provider/reference"].iter().all(|pointer| {
-                let said = text(answer, pointer);
-                said.is_empty() || said == text(claim, pointer)
-            })
-        });
-        let first = fitting.next()?;
-        fitting.next().is_none().then_some(first)
+        // Several providers may use the same number, and one provider for several visits.
+        let fits = |at: &usize| {
+            let claim = self.claims[*at];
+            let mut parties = ["/patient/reference", "/provider/reference"].into_iter();
+            overlap(answer, claim) != Some(false)
+                && parties.all(|pointer| {
+                    let said = text(answer, pointer);
+                    said.is_empty() || said == text(claim, pointer)
+                })
+        };
+        let mut fitting = same.iter().copied().filter(fits);
+        fitting.next().filter(|_| fitting.next().is_none()).or(linked)
+    }
+
+    /// Claims that were followed by a claim for the same services to the next payer, which reports
+    /// the payment of the first one. The amount is open only once.
+    fn forwarded(&self) -> impl Iterator<Item = usize> {
+        let prior_payments = |at: usize| {
+            let policies = list(self.claims[at], "insurance").iter();
+            policies.filter(|policy| policy.get("claimResponse").is_some()).count()
+        };
+        let is_forwarded = move |at: usize, next: usize| {
+            let (claim, other) = (self.claims[at], self.claims[next]);
+            let parties = ["/patient/reference", "/provider/reference"];
+            prior_payments(next) > prior_payments(at)
+                && other["status"] == "active"
+                && overlap(claim, other) == Some(true)
+                && parties.iter().all(|pointer| text(claim, pointer) == text(other, pointer))
+        };
+        let groups = self.by_number.iter().filter(|(number, _)| !number.is_empty());
+        groups.flat_map(move |(_, same)| {
+            same.iter().copied().filter(move |at| same.iter().any(|next| is_forwarded(*at, *next)))
+        })
     }
 
     /// Claims in whose place others came: these name the number that the insurer gave them.
@@ -66,7 +94,7 @@ impl<'a> Claims<'a> {
                 }
             }
         }
-        let mut found = BTreeSet::new();
+        let mut found: BTreeSet<usize> = self.forwarded().collect();
         for (at, claim) in self.claims.iter().enumerate() {
             for related in list(claim, "related") {
                 let prior = related.pointer("/relationship/coding/0/code");

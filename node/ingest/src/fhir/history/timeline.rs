@@ -1,9 +1,10 @@
 //! The versions of a page: of one resource by number, of types by the rows that say when something
 //! was stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::found_by;
+use actors_core::resource::is_transfer_marker;
 use actors_patient::Withheld;
 use actors_runtime::found::{FoundItem, FoundRows, Sought};
 use actors_runtime::moments::Direction;
@@ -20,6 +21,7 @@ use super::entries::{HistoryEntry, HistoryPage};
 use super::question::{HistoryQuestion, Place};
 use crate::error::ApiError;
 use crate::fhir::read::{accessed, ask, check_purpose, check_read, read};
+use crate::fhir::versions::former_owners;
 use crate::fhir::{index, stored};
 use crate::gateway::{Caller, Gateway};
 use crate::http::limits::{HISTORY_LOOKED_AT_MAX, OWNERS_ASKED_AT_ONCE_MAX};
@@ -66,31 +68,83 @@ pub(super) async fn of_resource(
         let entries = if is_wanted { vec![one] } else { Vec::new() };
         return Ok(HistoryPage { total: Some(entries.len()), entries, next: None });
     };
-    let found = all_versions(&*snapshot, &owner, &key).await?;
+    let found = versions_of_all_owners(&*snapshot, &owner, &key).await?;
     drop(snapshot);
-    let version = found.first().map_or(1, asked_version);
-    check_read(gateway, caller, (&owner, &key), Some(version)).await?;
+    let readable = readable_owners((gateway, caller), (&owner, &key), &found).await?;
     let ends = std::iter::once(None)
-        .chain(found.iter().map(|one| Some(one.meta.updated_at.unix_micros())));
-    let wanted = found.iter().zip(ends);
-    let wanted =
-        wanted.filter(|(one, end)| question.is_wanted(one.meta.updated_at.unix_micros(), *end));
-    let mut wanted: Vec<&StoredResource> = wanted.map(|(one, _)| one).collect();
+        .chain(found.iter().map(|(_, one)| Some(one.meta.updated_at.unix_micros())));
+    let wanted = found.iter().zip(ends).filter(|((owner, one), end)| {
+        readable.contains(owner) && question.is_wanted(one.meta.updated_at.unix_micros(), *end)
+    });
+    let mut wanted: Vec<&(EntityId, StoredResource)> = wanted.map(|(one, _)| one).collect();
     let total = Some(wanted.len());
     if question.is_oldest_first {
         wanted.reverse();
     }
-    let is_behind = |one: &&&StoredResource| {
+    wanted.retain(|(_, one)| {
         after.is_none_or(|(_, last)| match question.is_oldest_first {
             true => one.meta.version > last,
             false => one.meta.version < last,
         })
-    };
-    let rest: Vec<&StoredResource> = wanted.iter().filter(is_behind).copied().collect();
-    let page = rest.iter().take(question.count);
-    let entries = page.map(|one| entry(caller, &owner, one)).collect::<Result<Vec<_>, _>>()?;
-    let next = entries.last().filter(|_| rest.len() > entries.len()).map(|one| (0, one.version));
+    });
+    let page = wanted.iter().take(question.count);
+    let entries = page.map(|(owner, one)| entry(caller, owner, one));
+    let entries = entries.collect::<Result<Vec<_>, _>>()?;
+    let next = entries.last().filter(|_| wanted.len() > entries.len()).map(|one| (0, one.version));
     Ok(HistoryPage { entries, total, next })
+}
+
+/// Every version with the entity that stores it, the latest first.
+async fn versions_of_all_owners(
+    snapshot: &dyn Snapshot,
+    current: &EntityId,
+    key: &ResourceKey,
+) -> Result<Vec<(EntityId, StoredResource)>, ApiError> {
+    let mut by_number = BTreeMap::new();
+    let mut owners = vec![current.clone()];
+    owners.extend(former_owners(snapshot, current, key).await?);
+    let mut latest = None;
+    for owner in owners {
+        let versions = all_versions(snapshot, &owner, key).await?;
+        // Earlier releases restarted the count: the numbers of the current owner take precedence.
+        let latest = *latest.get_or_insert(versions.first().map_or(0, |one| one.meta.version));
+        for one in versions {
+            if one.meta.version <= latest && !is_transfer_marker(&one.meta) {
+                by_number.entry(one.meta.version).or_insert((owner.clone(), one));
+            }
+        }
+        if by_number.len() > HISTORY_LOOKED_AT_MAX {
+            return Err(too_costly());
+        }
+    }
+    Ok(by_number.into_values().rev().collect())
+}
+
+/// The owners whose versions the caller may read. Each of them audits the access.
+///
+/// # Errors
+/// When the current owner denies it.
+async fn readable_owners(
+    (gateway, caller): Who<'_>,
+    (current, key): (&EntityId, &ResourceKey),
+    found: &[(EntityId, StoredResource)],
+) -> Result<BTreeSet<EntityId>, ApiError> {
+    let version = found.first().map_or(1, |(_, one)| asked_version(one));
+    check_read(gateway, caller, (current, key), Some(version)).await?;
+    let mut readable = BTreeSet::from([current.clone()]);
+    let mut checked = readable.clone();
+    for (owner, one) in found {
+        if !checked.insert(owner.clone()) {
+            continue;
+        }
+        match check_read(gateway, caller, (owner, key), Some(asked_version(one))).await {
+            Ok(()) => readable.extend([owner.clone()]),
+            // As in a search, a record that the caller may not read leaves no trace.
+            Err(error) if matches!(error.status, 403 | 404 | 410) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(readable)
 }
 
 /// Every version, the newest first.
@@ -230,7 +284,7 @@ async fn versions(
         let Some(stored) = row.stored else { continue };
         let address = (name, row.id.as_str());
         let version = query::version_stored_as(snapshot, &row.owner, address, stored).await?;
-        let Some(version) = version else { continue };
+        let Some(version) = version.filter(|one| !is_transfer_marker(&one.meta)) else { continue };
         let begin = version.meta.updated_at.unix_micros();
         let end = match question.at {
             Some(_) => {

@@ -1,6 +1,8 @@
 //! DG1 as Condition, AL1 and IAM as AllergyIntolerance.
 
+use schema_hl7::Hl7Error;
 use schema_hl7::message::{FieldPart, Segment};
+use schema_v2map::Action;
 use schema_v2map::datatypes::looked_up;
 use serde_json::{Value, json};
 
@@ -76,7 +78,9 @@ impl Mapping<'_> {
             "use": translated(&dg1.field(6).repetition(1), Translated::DiagnosisRole),
             "rank": rank,
         });
-        let condition = MadeResource::new("Condition", &[named], resource);
+        let default = if number.is_empty() { Action::Create } else { Action::Other };
+        let action = Action::from_code(&dg1.field(21).value(), default);
+        let condition = MadeResource::new("Condition", &[named], resource).with_action(action);
         Some(Diagnosis { condition, role })
     }
 
@@ -105,7 +109,9 @@ impl Mapping<'_> {
         });
         let number = value(7);
         let names = if number.is_empty() { Vec::new() } else { vec![format!("number\n{number}")] };
-        self.intolerance(&iam.field(3), (&value(2), &value(4)), (reactions, more), &names)
+        let made =
+            self.intolerance(&iam.field(3), (&value(2), &value(4)), (reactions, more), &names);
+        Some(made?.with_action(Action::from_code(&value(6), Action::Create)))
     }
 
     fn intolerance(
@@ -144,4 +150,15 @@ impl Mapping<'_> {
 /// `Type/id`; empty without an id.
 pub(super) fn reference(resource_type: &str, id: &str) -> String {
     if id.is_empty() { String::new() } else { format!("{resource_type}/{}", code(id)) }
+}
+
+/// The warning for a segment that has clinical or billing content but makes no resource.
+pub(super) fn unreadable(segment: &Segment<'_>) -> Option<Hl7Error> {
+    let (content, required, reason): (&[usize], _, _) = match segment.name().as_str() {
+        "AL1" | "IAM" => (&[4, 5], 3, "the allergy names no allergen and is left out"),
+        "IN1" => (&[8, 36, 49], 3, "the coverage names no payer and is left out"),
+        _ => return None,
+    };
+    let has_content = content.iter().any(|field| !segment.field(*field).is_empty());
+    has_content.then(|| Hl7Error::data_type(segment.position().with_field(required), reason))
 }

@@ -1,24 +1,34 @@
 //! The resources of one person in a message, joined with what is stored of them. Only what differs
-//! is written; doctors, places and organisations that nobody knows yet are made first.
+//! is written.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::PoisonError;
 
 use actors_runtime::SubmitError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schema_fhir::extract::{CONFIDENTIALITY, SENSITIVITY};
-use schema_hl7::MessagePosition;
 use schema_hl7::message::Segment;
+use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::ids::EntityId;
+use schema_v2map::Action;
 use serde_json::{Map, Value, json};
 
 use super::datatypes::compact;
+use super::item_identity::{Item, SOURCE_URI};
+use super::item_lookup::{Items, Located, Lookup, Reach};
 use super::stay::add_identifiers;
 use super::{ResourceMaker, ResourceName, stated};
-use crate::fhir::derived::{self, derived_id};
 
-/// Resources that one message makes of one person (LIM-1); of more the message says so in the log.
+/// Resources that one message makes of one person (LIM-1). With more it is also quarantined.
 const DRAFTS_MAX: usize = 2_000;
+/// Elements that hold for all items that a cancellation or another status change selects.
+const STATUS: [&str; 6] = [
+    "status",
+    "statusReason",
+    "docStatus",
+    "clinicalStatus",
+    "verificationStatus",
+    "lifecycleStatus",
+];
 /// What a list becomes, from what it was.
 pub(super) type Grown<'a> = dyn Fn(&[Value]) -> Vec<Value> + Sync + 'a;
 
@@ -42,6 +52,8 @@ pub(in crate::hl7) struct MadeResource {
     body: Map<String, Value>,
     /// Which of the segments of its name tells of it; 0: it does not matter.
     segment: usize,
+    position: MessagePosition,
+    action: Action,
 }
 
 impl MadeResource {
@@ -51,24 +63,31 @@ impl MadeResource {
             Some(Value::Object(body)) => body,
             Some(_) | None => Map::new(),
         };
-        Self { resource_type, names: names.to_vec(), body, segment: 0 }
+        let (position, action) = (MessagePosition::default(), Action::Create);
+        Self { resource_type, names: names.to_vec(), body, segment: 0, position, action }
+    }
+
+    /// The same with the segment that describes it.
+    pub(super) fn at(self, segment: &Segment<'_>) -> Self {
+        Self { position: segment.position(), ..self }
+    }
+
+    /// The same with the action that its segment requests.
+    pub(super) fn with_action(self, action: Action) -> Self {
+        Self { action, ..self }
     }
 
     /// The same of a segment that others refer to.
     pub(super) fn of(self, segment: &Segment<'_>) -> Self {
-        Self { segment: segment.sequence(), ..self }
+        Self { segment: segment.sequence(), ..self.at(segment) }
+    }
+
+    pub(super) const fn body(&self) -> &Map<String, Value> {
+        &self.body
     }
 
     pub(super) fn set(&mut self, name: &str, value: Option<Value>) {
         self.body.extend(value.map(|value| (name.to_owned(), value)));
-    }
-
-    /// The ids that it may have: the same for the same thing, whatever message tells of it.
-    pub(super) fn ids(&self, patient: &EntityId) -> Vec<String> {
-        let id = |name: &ResourceName| {
-            derived_id(&[self.resource_type.as_bytes(), patient.key().as_bytes(), name.as_bytes()])
-        };
-        self.names.iter().map(id).collect()
     }
 }
 
@@ -82,11 +101,38 @@ pub(super) struct Draft {
     pub(super) position: Option<MessagePosition>,
     /// Which OBR a report is of; 0: it is none.
     order: usize,
+    /// The record that has it, if that was looked up; otherwise the patient of the message.
+    pub(super) owner: Option<EntityId>,
 }
 
 impl Draft {
     pub(super) fn over(body: Map<String, Value>, (before, version): (Option<Value>, u64)) -> Self {
-        Self { body, before, version, position: None, order: 0 }
+        Self { body, before, version, position: None, order: 0, owner: None }
+    }
+
+    /// An item as it is stored, or an empty one.
+    pub(super) fn of_item(resource_type: &str, located: Located) -> Self {
+        let Located { owner, id, known, meta } = located;
+        let (before, version) = known.map_or((None, 0), |known| (known.body, known.version));
+        let mut body = before.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
+        body.insert("resourceType".to_owned(), Value::from(resource_type));
+        body.insert("id".to_owned(), Value::from(id));
+        body.extend(meta.map(|meta| ("meta".to_owned(), meta)));
+        Self { owner: Some(owner), ..Self::over(body, (before, version)) }
+    }
+
+    /// Keeps an item of a merged record in that record, with the encounter that it has there.
+    fn stay_with_owner(&mut self, patient: &EntityId) {
+        let Some(owner) = self.owner.as_ref().filter(|owner| *owner != patient) else { return };
+        let reference = |one: &EntityId| format!("Patient/{}", one.key());
+        let renamed = Renamed::from([(reference(patient), Some(reference(owner)))]);
+        self.body.values_mut().for_each(|value| rename(value, &renamed));
+        for name in ["encounter", "context"] {
+            match self.before.as_ref().and_then(|before| before.get(name)) {
+                Some(before) => self.body.insert(name.to_owned(), before.clone()),
+                None => self.body.shift_remove(name),
+            };
+        }
     }
 
     pub(super) fn text(&self, name: &str) -> &str {
@@ -144,9 +190,8 @@ impl Draft {
 }
 
 /// The resources of one person.
-#[derive(Default)]
 pub(super) struct Drafts {
-    patient: Option<EntityId>,
+    pub(super) items: Items,
     labels: Vec<String>,
     /// Whether the message was overtaken by later ones: it only adds what nobody told.
     pub(super) is_late: bool,
@@ -155,8 +200,7 @@ pub(super) struct Drafts {
 
 impl Drafts {
     pub(super) fn new(patient: &EntityId, labels: &[String], is_late: bool) -> Self {
-        let (patient, labels) = (Some(patient.clone()), labels.to_vec());
-        Self { patient, labels, is_late, drafts: Vec::new() }
+        Self { items: Items::new(patient), labels: labels.to_vec(), is_late, drafts: Vec::new() }
     }
 
     /// What there is already of a resource.
@@ -180,12 +224,12 @@ impl Drafts {
         self.drafts.extend(draft);
     }
 
-    /// Adds what a segment says to what is stored of the same thing.
+    /// Adds what a segment says to what is stored of the same item, and returns its id.
     pub(super) async fn add(
         &mut self,
         maker: &ResourceMaker<'_>,
         made: MadeResource,
-    ) -> Result<(), SubmitError> {
+    ) -> Result<Option<String>, SubmitError> {
         self.add_listing(maker, made, ("", &|_| Vec::new())).await
     }
 
@@ -195,56 +239,56 @@ impl Drafts {
         maker: &ResourceMaker<'_>,
         made: MadeResource,
         (element, grown): (&str, &Grown<'_>),
-    ) -> Result<(), SubmitError> {
-        let Some(patient) = self.patient.clone() else { return Ok(()) };
+    ) -> Result<Option<String>, SubmitError> {
+        let MadeResource { resource_type, names, body, segment: order, position, action } = made;
         if self.drafts.len() >= DRAFTS_MAX {
-            tracing::warn!(made.resource_type, "a message with more resources than are made");
-            return Ok(());
+            let reason = "the message makes too many resources; the rest is left out";
+            maker.leave([Hl7Error::data_type(position, reason)]);
+            return Ok(None);
         }
-        let ids = made.ids(&patient);
-        let MadeResource { resource_type, body, segment: order, .. } = made;
-        let is_this = |one: &&mut Draft| {
-            one.text("resourceType") == resource_type && ids.iter().any(|id| one.text("id") == id)
+        let item = Item { resource_type, names, body: &body, aliases: &[], action };
+        let mut found = match self.items.claim(maker, &item, Reach::NAMES).await? {
+            Lookup::Found(found) => found,
+            // These segments come with an admission or with results, which must not wait.
+            Lookup::New | Lookup::Ambiguous => vec![self.items.create(maker, &item).await?],
         };
-        if let Some(same) = self.drafts.iter_mut().find(is_this) {
-            absorb(&mut same.body, body);
-            let more = grown(list(&same.body, element));
+        let (located, status) = (found.remove(0), status_of(&body));
+        let id = located.id.clone();
+        if let Some(draft) = self.describe(maker, (resource_type, located), (body, position)) {
+            draft.order = if draft.order == 0 { order } else { draft.order };
+            let more = grown(list(&draft.body, element));
             if !more.is_empty() {
-                same.body.insert(element.to_owned(), Value::Array(more));
-            }
-            return Ok(());
-        }
-        let mut known = None;
-        for id in &ids {
-            let found = derived::known(maker.snapshot, &patient, (resource_type, id)).await?;
-            if let Some(found) = found {
-                known = Some((id, found));
-                break;
+                draft.body.insert(element.to_owned(), Value::Array(more));
             }
         }
-        let (id, before, version) = match known {
-            Some((id, known)) => (Some(id), known.body, known.version),
-            None => (ids.first(), None, 0),
-        };
-        let Some(id) = id else { return Ok(()) };
-        if self.is_late && before.is_some() {
-            return Ok(());
+        for other in found {
+            self.describe(maker, (resource_type, other), (status.clone(), position));
         }
-        let mut fields = match &before {
-            Some(Value::Object(before)) => before.clone(),
-            Some(_) | None => Map::new(),
-        };
-        fields.insert("resourceType".to_owned(), Value::from(resource_type));
-        fields.insert("id".to_owned(), Value::from(id.as_str()));
-        let whose = json!({ "reference": format!("Patient/{}", patient.key()) });
-        fields.entry(subject_of(resource_type)).or_insert(whose);
-        overlay(maker, &mut fields, body);
-        let more = grown(list(&fields, element));
-        if !more.is_empty() {
-            fields.insert(element.to_owned(), Value::Array(more));
+        Ok(Some(id))
+    }
+
+    /// Applies a description to an item; `None` if a later message has described it.
+    fn describe(
+        &mut self,
+        maker: &ResourceMaker<'_>,
+        (resource_type, located): (&str, Located),
+        (body, position): (Map<String, Value>, MessagePosition),
+    ) -> Option<&mut Draft> {
+        let id = located.id.clone();
+        if let Some(same) = self.find(resource_type, &id) {
+            absorb(&mut same.body, body);
+            return self.find(resource_type, &id);
         }
-        self.drafts.push(Draft { order, ..Draft::over(fields, (before, version)) });
-        Ok(())
+        let whose = json!({ "reference": format!("Patient/{}", located.owner.key()) });
+        let mut draft = Draft::of_item(resource_type, located);
+        if self.is_late && draft.before.is_some() {
+            return None;
+        }
+        draft.body.entry(subject_of(resource_type)).or_insert(whose);
+        overlay(maker, &mut draft.body, body);
+        draft.position = Some(position);
+        self.drafts.push(draft);
+        self.drafts.last_mut()
     }
 
     /// The resources that differ from what is stored, with everything that they refer to in place.
@@ -259,12 +303,12 @@ impl Drafts {
             draft.body.values().for_each(|value| references(value, &mut wanted));
         }
         let renamed = maker.settle_directory(known, wanted).await?;
-        let source = utf8_percent_encode(maker.source.as_str(), PLAIN);
-        let source = format!("urn:medulla:source:{source}");
+        let source = format!("{SOURCE_URI}{}", maker.sender());
         let labels = std::mem::take(&mut self.labels);
         let mut changed = Vec::new();
         for mut draft in self.drafts {
             draft.body.values_mut().for_each(|value| rename(value, &renamed));
+            draft.stay_with_owner(self.items.patient());
             if draft.text("resourceType") != "Patient" {
                 draft.label(labels.iter());
             }
@@ -275,6 +319,12 @@ impl Drafts {
         }
         Ok(changed)
     }
+}
+
+/// The part of a description that applies to the other items of a status change.
+pub(super) fn status_of(described: &Map<String, Value>) -> Map<String, Value> {
+    let status = described.iter().filter(|(name, _)| STATUS.contains(&name.as_str()));
+    status.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 fn subject_of(resource_type: &str) -> &'static str {
@@ -391,61 +441,8 @@ pub(super) fn rename(value: &mut Value, renamed: &Renamed) {
 }
 
 impl ResourceMaker<'_> {
-    /// Has every wanted doctor, place and organisation there. Those that stored resources refer to
-    /// are known, with what they refer to themselves.
-    pub(super) async fn settle_directory(
-        &self,
-        known: BTreeSet<String>,
-        wanted: BTreeSet<String>,
-    ) -> Result<Renamed, SubmitError> {
-        let directory = self.mapping.directory.lock();
-        let directory = directory.unwrap_or_else(PoisonError::into_inner).clone();
-        let within = |first: BTreeSet<String>| {
-            let mut found = BTreeSet::new();
-            let mut waiting: Vec<String> = first.into_iter().collect();
-            while let Some(reference) = waiting.pop() {
-                let Some(body) = directory.get(&reference) else { continue };
-                if found.insert(reference) {
-                    let mut inside = BTreeSet::new();
-                    references(body, &mut inside);
-                    waiting.extend(inside);
-                }
-            }
-            found
-        };
-        let (known, wanted) = (within(known), within(wanted));
-        let (mut renamed, mut missing) = (Renamed::new(), Vec::new());
-        let gateway = self.gateway;
-        for reference in wanted.difference(&known) {
-            let Some((resource_type, id)) = reference.split_once('/') else { continue };
-            if derived::keeper(gateway, self.snapshot, (resource_type, id)).await?.is_some() {
-                continue;
-            }
-            let Some(body) = directory.get(reference) else { continue };
-            let number = body.pointer("/identifier/0").filter(|_| resource_type == "Practitioner");
-            if let Some(number) = number {
-                let other = derived::namesake(gateway, resource_type, number).await;
-                // The message counts, whatever can be found.
-                let other = other.unwrap_or_else(|error| {
-                    tracing::warn!(code = %error.code, "nobody looked who has a number already");
-                    None
-                });
-                if let Some(other) = other {
-                    renamed.insert(reference.clone(), Some(format!("{resource_type}/{other}")));
-                    continue;
-                }
-            }
-            missing.push((reference.clone(), body.clone()));
-        }
-        if missing.is_empty() || self.is_rehearsal {
-            return Ok(renamed);
-        }
-        let (references, bodies): (Vec<String>, Vec<Value>) = missing.into_iter().unzip();
-        if let Err(error) = self.maker.create(bodies).await {
-            // The message names them, and counts without.
-            tracing::warn!(code = %error.code, "who or what a message names is not made");
-            renamed.extend(references.into_iter().map(|reference| (reference, None)));
-        }
-        Ok(renamed)
+    /// The sender as it is written in a URN.
+    pub(super) fn sender(&self) -> String {
+        utf8_percent_encode(self.source.as_str(), PLAIN).to_string()
     }
 }

@@ -4,7 +4,7 @@
 //! are those of every other message; and it is laid over what is known, because a message may only
 //! say what changed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
 use actors_patient::Patient;
@@ -16,17 +16,17 @@ use schema_hl7::message::{FieldPart, Segment};
 use schema_hl7::time::SourceZone;
 use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::clinical::Location;
-use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
-use schema_v2map::{MappedResource, Words};
+use schema_v2map::{Action, MappedResource, Words};
 use serde_json::{Map, Value, json};
 
 use super::datatypes::{Mapping, compact};
-use super::made::{Draft, Drafts, Renamed, absorb, fill, overlay, references, rename};
+use super::item_identity::{Item, is_grouped};
+use super::item_lookup::{Items, Located, Lookup, Reach, conflict};
+use super::made::{Draft, Drafts, Renamed, absorb, fill, overlay, rename, status_of};
 use super::results::specimens_of;
-use super::visit::VisitWords;
 use super::{ResourceMaker, stated, stay_named};
-use crate::fhir::derived::{self, Known, derived_id};
+use crate::fhir::derived::{self, derived_id};
 use crate::hl7::plan::PlannedCommand;
 use crate::hl7::read::ReadableMessage;
 
@@ -60,15 +60,47 @@ impl Words for Mapping<'_> {
 /// A resource that has an id.
 struct Settled {
     resource: MappedResource,
-    id: String,
-    /// What is stored of it.
-    known: Option<Known>,
+    located: Located,
+    /// Further items that share its status.
+    others: Vec<Located>,
+}
+
+/// The ids of the resources of a message, by type and name.
+type IdsByName<'a> = BTreeMap<(&'a str, &'a DraftName), &'a str>;
+
+/// The item that a mapped resource describes, and where to look for it.
+fn item_of(resource: &MappedResource) -> (Item<'_>, Reach<'_>) {
+    let resource_type = resource.resource_type.as_str();
+    let is_grouped = is_grouped(resource_type);
+    let names = if is_grouped { &resource.numbers } else { &resource.names };
+    let item = Item {
+        resource_type,
+        names: names.iter().map(DraftName::as_text).collect(),
+        body: resource.stated.expose(),
+        aliases: if is_grouped { &resource.apart } else { &[] },
+        action: resource.action,
+    };
+    (item, Reach { suffix: resource.apart.first().filter(|_| is_grouped), searches: true })
+}
+
+/// Collects the links to drafts in a value, each with the identifier beside it.
+fn collect_links<'a>(value: &'a Value, links: &mut BTreeMap<&'a str, Option<&'a Value>>) {
+    match value {
+        Value::Object(members) => {
+            let reference = members.get("reference").and_then(Value::as_str);
+            links.extend(reference.map(|text| (text, members.get("identifier"))));
+            members.values().for_each(|member| collect_links(member, links));
+        }
+        Value::Array(items) => items.iter().for_each(|item| collect_links(item, links)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
 }
 
 impl ResourceMaker<'_> {
     /// Notes what makes no resource.
     pub(super) fn leave(&self, left: impl IntoIterator<Item = Hl7Error>) {
-        self.left.lock().unwrap_or_else(PoisonError::into_inner).extend(left);
+        let mut noted = self.left.lock().unwrap_or_else(PoisonError::into_inner);
+        left.into_iter().for_each(|warning| warning.add_to(&mut noted));
     }
 
     /// What was noted.
@@ -80,6 +112,7 @@ impl ResourceMaker<'_> {
     /// the resources are the next one's as well.
     pub(super) async fn settle_person(&self, step: &mut PlannedCommand) -> Result<(), SubmitError> {
         if step.otherwise.is_none()
+            || !matches!(step.command, Command::RecordObservations(_))
             || self.rehearse(&step.patient, step.command.clone()).await?.is_some()
         {
             return Ok(());
@@ -107,34 +140,44 @@ impl ResourceMaker<'_> {
             Some(stay) => Some(stay),
             None => self.stay_of(&mut drafts, step, &segments).await?,
         };
-        let patient = &step.patient;
         let also = segments.iter().filter(|one| maps.reads_also(kind, one.name())).copied();
         let also: Vec<Segment<'_>> = also.collect();
         let shown_as = stay.as_deref().and_then(|stay| stay.strip_prefix("Encounter/"));
-        let shown_as = shown_as.unwrap_or_default();
-        for made in self.found(&also, shown_as, &mut VisitWords::default(), patient) {
-            drafts.add(self, made).await?;
-        }
+        self.add_findings(&mut drafts, &also, shown_as.unwrap_or_default()).await?;
+        // What of it is refused must not be lost; results count without their specimens.
+        let is_essential = !matches!(kind, "ORU" | "OUL");
         let mut all = Vec::with_capacity(mapped.resources.len());
         for (index, resource) in mapped.resources.into_iter().enumerate() {
-            all.extend(self.settled(patient, resource, index).await?);
+            all.extend(self.settled(&mut drafts.items, (resource, index), is_essential).await?);
         }
-        // What of it is refused must not be lost; results count without their specimens.
-        step.is_of_resources = !all.is_empty() && !matches!(kind, "ORU" | "OUL");
-        let renamed = self.links(patient, &all, stay).await?;
+        step.is_of_resources = !all.is_empty() && is_essential;
         for (specimen, order) in specimens_of(&segments, kind == "OUL") {
             let is_this = |one: &&Settled| {
                 one.resource.resource_type == "Specimen"
                     && one.resource.position == MessagePosition::segment("SPM", specimen)
             };
-            all.iter()
-                .find(is_this)
-                .into_iter()
-                .for_each(|one| drafts.add_specimen(order, &one.id));
+            if let Some(one) = all.iter().find(is_this) {
+                drafts.add_specimen(order, &one.located.id);
+            }
+        }
+        let mut ids = IdsByName::new();
+        for Settled { resource, located, .. } in &all {
+            let key = |name| ((resource.resource_type.as_str(), name), located.id.as_str());
+            ids.extend(resource.names.iter().map(key));
         }
         let stated_at = header.sent_at.unwrap_or(self.received_at);
-        for one in all {
-            self.lay(&mut drafts, one, (&renamed, stated_at));
+        for Settled { resource, located, .. } in &all {
+            let renamed = self.links(&mut drafts.items, resource, (&ids, &stay)).await?;
+            let [said, defaults] = [&resource.stated, &resource.defaults]
+                .map(|elements| renamed_in(elements.expose(), &renamed));
+            self.lay(&mut drafts, (resource, located), (said, defaults), stated_at);
+        }
+        // After all others, so that an item's own segments take precedence.
+        for Settled { resource, others, .. } in &all {
+            for other in others {
+                let status = (status_of(resource.stated.expose()), Map::new());
+                self.lay(&mut drafts, (resource, other), status, stated_at);
+            }
         }
         Ok(drafts)
     }
@@ -165,181 +208,128 @@ impl ResourceMaker<'_> {
         Ok(Some(format!("Encounter/{id}")))
     }
 
-    /// Finds a resource that came before, or gives it an id. `None`: it only changes what nobody
-    /// knows.
+    /// Finds a resource that came before, or gives it an id. `None`: it only changes an item that
+    /// is not stored.
+    ///
+    /// # Errors
+    /// `MED-PAT-010` when it `is_essential` and its number does not identify one item.
     async fn settled(
         &self,
-        patient: &EntityId,
-        resource: MappedResource,
-        index: usize,
+        items: &mut Items,
+        (resource, index): (MappedResource, usize),
+        is_essential: bool,
     ) -> Result<Option<Settled>, SubmitError> {
-        if let Some((id, known)) = self.known_as(patient, &resource).await? {
-            return Ok(Some(Settled { resource, id, known: Some(known) }));
-        }
-        if let Some(other) = resource.otherwise.as_deref()
-            && let Some((id, known)) = self.known_as(patient, other).await?
-        {
-            return Ok(Some(Settled { resource: other.clone(), id, known: Some(known) }));
+        for described in std::iter::once(&resource).chain(resource.otherwise.as_deref()) {
+            let (item, reach) = item_of(described);
+            match items.claim(self, &item, reach).await? {
+                Lookup::Found(mut others) => {
+                    let (resource, located) = (described.clone(), others.remove(0));
+                    return Ok(Some(Settled { resource, located, others }));
+                }
+                Lookup::Ambiguous if is_essential => {
+                    return Err(conflict(format!(
+                        "{}: several items have this number; expected its assigning authority or \
+                         the code of the item",
+                        resource.position
+                    )));
+                }
+                Lookup::Ambiguous | Lookup::New => {}
+            }
         }
         if resource.is_change {
             return Ok(None);
         }
-        let kind = resource.resource_type.as_str();
-        // Without a number it is known by its message alone.
-        let id = match resource.names.first() {
-            Some(name) => named_id(patient, kind, name),
-            None => {
-                let (message, place) = (self.maker.message(), index.to_string());
-                derived_id(&[
-                    kind.as_bytes(),
-                    patient.key().as_bytes(),
-                    &message.0,
-                    place.as_bytes(),
-                ])
-            }
+        let located = if resource.names.is_empty() {
+            // Without a number it is known by its message alone.
+            let (kind, owner) = (resource.resource_type.as_str(), items.patient().clone());
+            let (message, place) = (self.maker.message(), index.to_string());
+            let id = derived_id(&[
+                kind.as_bytes(),
+                owner.key().as_bytes(),
+                &message.0,
+                place.as_bytes(),
+            ]);
+            let known = derived::known(self.snapshot, &owner, (kind, &id)).await?;
+            Located { owner, id, known, meta: None }
+        } else {
+            items.create(self, &item_of(&resource).0).await?
         };
-        let known = derived::known(self.snapshot, patient, (kind, &id)).await?;
-        Ok(Some(Settled { resource, id, known }))
+        Ok(Some(Settled { resource, located, others: Vec::new() }))
     }
 
-    /// The resource that has one of the names, else one of the numbers: whoever wrote it first may
-    /// have called it otherwise.
-    async fn known_as(
-        &self,
-        patient: &EntityId,
-        resource: &MappedResource,
-    ) -> Result<Option<(String, Known)>, SubmitError> {
-        let kind = resource.resource_type.as_str();
-        for name in &resource.names {
-            let id = named_id(patient, kind, name);
-            if let Some(known) = derived::known(self.snapshot, patient, (kind, &id)).await? {
-                return Ok(Some((id, known)));
-            }
-        }
-        let stated = resource.stated.expose();
-        let numbers = stated.get("identifier").and_then(Value::as_array).into_iter().flatten();
-        // What is given for an order carries the number of the order, and is not the order.
-        let is_own = |number: &&Value| {
-            let value = number.get("value").and_then(Value::as_str).unwrap_or_default();
-            resource
-                .names
-                .iter()
-                .any(|name| name.as_text().split_once('\n').is_some_and(|it| it.1 == value))
-        };
-        for number in numbers.chain(stated.get("masterIdentifier")).filter(is_own) {
-            let found = derived::numbered(self.gateway, patient, (kind, number)).await;
-            // The message counts, whatever can be found.
-            let found = found.unwrap_or_else(|error| {
-                tracing::warn!(code = %error.code, "nobody looked what has a number already");
-                None
-            });
-            if let Some(id) = found
-                && let Some(known) = derived::known(self.snapshot, patient, (kind, &id)).await?
-                && known.body.as_ref().is_some_and(|body| carries(body, number))
-            {
-                return Ok(Some((id, known)));
-            }
-        }
-        Ok(None)
-    }
-
-    /// What the references between resources of a message become; `None`: nothing that can be
-    /// followed.
+    /// What the references of a resource become; `None`: nothing that can be followed.
     async fn links(
         &self,
-        patient: &EntityId,
-        all: &[Settled],
-        stay: Option<String>,
+        items: &mut Items,
+        resource: &MappedResource,
+        (ids, stay): (&IdsByName<'_>, &Option<String>),
     ) -> Result<Renamed, SubmitError> {
-        let mut texts = BTreeSet::new();
-        for one in all {
-            let elements = [&one.resource.stated, &one.resource.defaults];
-            let values = elements.into_iter().flat_map(|elements| elements.expose().values());
-            values.for_each(|value| references(value, &mut texts));
+        let mut links = BTreeMap::new();
+        for elements in [&resource.stated, &resource.defaults] {
+            elements.expose().values().for_each(|value| collect_links(value, &mut links));
         }
-        let names: BTreeMap<(&str, &DraftName), &str> = all
-            .iter()
-            .flat_map(|one| {
-                let kind = one.resource.resource_type.as_str();
-                one.resource.names.iter().map(move |name| ((kind, name), one.id.as_str()))
-            })
-            .collect();
         let mut renamed = Renamed::new();
-        for text in texts {
-            let Some((kind, name)) = linked(&text) else { continue };
-            let to = match (kind, names.get(&(kind, &name))) {
-                ("Patient", _) => Some(format!("Patient/{}", patient.key())),
+        for (text, identifier) in links {
+            let Some((kind, name)) = linked(text) else { continue };
+            let to = match (kind, ids.get(&(kind, &name))) {
+                ("Patient", _) => Some(format!("Patient/{}", items.patient().key())),
                 ("Encounter", _) => stay.clone(),
                 (_, Some(id)) => Some(format!("{kind}/{id}")),
-                (_, None) => {
-                    let id = self.numbered(patient, (kind, &name)).await?;
-                    id.map(|id| format!("{kind}/{id}"))
-                }
+                (_, None) => self.target(items, resource, (kind, &name, identifier)).await?,
             };
-            renamed.insert(text, to);
+            renamed.insert(text.to_owned(), to);
         }
         Ok(renamed)
     }
 
-    /// The resource that another one calls by a number: under that name, or with that number.
-    async fn numbered(
+    /// The stored item that a resource refers to by number. A dose selects its prescription by the
+    /// drug too.
+    async fn target(
         &self,
-        patient: &EntityId,
-        (kind, name): (&str, &DraftName),
+        items: &mut Items,
+        resource: &MappedResource,
+        (resource_type, name, identifier): (&str, &DraftName, Option<&Value>),
     ) -> Result<Option<String>, SubmitError> {
-        let id = named_id(patient, kind, name);
-        if derived::known(self.snapshot, patient, (kind, &id)).await?.is_some() {
-            return Ok(Some(id));
-        }
+        const DRUG: &str = "medicationCodeableConcept";
         let name = name.as_text();
-        let Some((_, value)) = name.split_once('\n') else { return Ok(None) };
-        let number = json!({ "value": value });
-        let found = derived::numbered(self.gateway, patient, (kind, &number)).await;
-        Ok(found.unwrap_or_default())
+        let number = || json!({ "value": name.split_once('\n').map(|(_, value)| value) });
+        let mut body = Map::new();
+        body.insert("identifier".to_owned(), json!([identifier.cloned().unwrap_or_else(number)]));
+        body.extend(resource.stated.expose().get(DRUG).map(|drug| (DRUG.to_owned(), drug.clone())));
+        let (names, action) = (vec![name], Action::Change);
+        let item = Item { resource_type, names, body: &body, aliases: &[], action };
+        Ok(match items.find(self, &item, Reach { suffix: None, searches: true }).await? {
+            Lookup::Found(found) => found.first().map(|one| format!("{resource_type}/{}", one.id)),
+            Lookup::New | Lookup::Ambiguous => None,
+        })
     }
 
     /// Lays what a message says over what is known; what was overtaken only fills gaps.
-    fn lay(&self, drafts: &mut Drafts, one: Settled, (renamed, at): (&Renamed, Timestamp)) {
-        let Settled { resource, id, known } = one;
+    fn lay(
+        &self,
+        drafts: &mut Drafts,
+        (resource, located): (&MappedResource, &Located),
+        (said, defaults): (Map<String, Value>, Map<String, Value>),
+        at: Timestamp,
+    ) {
         let kind = resource.resource_type.as_str();
-        let said = renamed_in(resource.stated.expose(), renamed);
-        let defaults = renamed_in(resource.defaults.expose(), renamed);
-        if let Some(same) = drafts.find(kind, &id) {
+        if let Some(same) = drafts.find(kind, &located.id) {
             absorb(&mut same.body, said);
             return fill(self, &mut same.body, defaults);
         }
-        let (before, version) = known.map_or((None, 0), |known| (known.body, known.version));
-        let mut fields = match &before {
-            Some(Value::Object(before)) => before.clone(),
-            Some(_) | None => Map::new(),
-        };
-        fields.insert("resourceType".to_owned(), Value::from(kind));
-        fields.insert("id".to_owned(), Value::from(id));
-        if stated::at(&fields).is_some_and(|known| known > at) {
-            fill(self, &mut fields, said);
+        let mut draft = Draft::of_item(kind, located.clone());
+        let fields = &mut draft.body;
+        if stated::at(fields).is_some_and(|known| known > at) {
+            fill(self, fields, said);
         } else {
             resource.ended.iter().for_each(|name| drop(fields.shift_remove(name)));
-            overlay(self, &mut fields, said);
-            stated::set(&mut fields, at);
+            overlay(self, fields, said);
+            stated::set(fields, at);
         }
-        fill(self, &mut fields, defaults);
-        let mut draft = Draft::over(fields, (before, version));
+        fill(self, fields, defaults);
         draft.position = Some(resource.position);
         drafts.push(Some(draft));
     }
-}
-
-/// Whether a resource has a number, and as one of the same kind: what the laboratory calls 17 is
-/// not what the ward calls 17.
-fn carries(resource: &Value, number: &Value) -> bool {
-    let kind = |one: &Value| one.pointer("/type/coding/0/code").cloned();
-    let is_same = |one: &Value| {
-        let (theirs, ours) = (kind(one), kind(number));
-        one.get("value") == number.get("value")
-            && (theirs.is_none() || ours.is_none() || theirs == ours)
-    };
-    let numbers = resource.get("identifier").and_then(Value::as_array).into_iter().flatten();
-    numbers.chain(resource.get("masterIdentifier")).any(is_same)
 }
 
 /// Elements with references that can be followed.
@@ -350,10 +340,4 @@ pub(super) fn renamed_in(elements: &Map<String, Value>, renamed: &Renamed) -> Ma
         Some(Value::Object(elements)) => elements,
         Some(_) | None => Map::new(),
     }
-}
-
-/// The id of a patient's resource by its name.
-pub(super) fn named_id(patient: &EntityId, kind: &str, name: &DraftName) -> String {
-    let name = name.as_text();
-    derived_id(&[kind.as_bytes(), patient.key().as_bytes(), name.as_bytes()])
 }

@@ -6,9 +6,6 @@ use schema_types::clinical::{Location, Movement, MovementKind};
 use schema_types::patient::EncounterStatus;
 use schema_types::time::Timestamp;
 
-/// Places of one stay that are told, the newest ones.
-const PLACES_MAX: usize = 200;
-
 /// A place with its time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct StayPlace {
@@ -17,7 +14,7 @@ pub(super) struct StayPlace {
     pub(super) until: Option<Timestamp>,
 }
 
-/// The places of a stay, by its movements in canonical order.
+/// The places of a stay, by its movements in canonical order, which the patient bounds.
 pub(super) fn places(movements: &[Movement]) -> Vec<StayPlace> {
     let mut found: Vec<StayPlace> = Vec::new();
     let mut told: Vec<&Movement> = movements.iter().filter(|one| moves(one, movements)).collect();
@@ -43,8 +40,7 @@ pub(super) fn places(movements: &[Movement]) -> Vec<StayPlace> {
             }
         }
     }
-    let surplus = found.len().saturating_sub(PLACES_MAX);
-    found.split_off(surplus)
+    found
 }
 
 /// Whether somebody may be elsewhere after a movement. Updates tell a place only of who has none.

@@ -1,22 +1,68 @@
 //! The reports of a message, the orders that they answer, and the specimens that they are about.
 
 use actors_patient::command::{Command, ObservationReport};
-use actors_runtime::SubmitError;
+use actors_runtime::{SubmitError, query};
 use schema_drafts::DraftName;
 use schema_fhir::render::encounter_id;
 use schema_hl7::message::Segment;
-use schema_types::ids::EntityId;
-use serde_json::{Value, json};
+use schema_types::ids::{EntityId, MessageDigest, ObservationId};
+use schema_v2map::Action;
+use serde_json::{Map, Value, json};
 
+use super::item_identity::Item;
+use super::item_lookup::{Located, Lookup, Reach};
 use super::made::{Draft, Drafts};
-use super::mapped::named_id;
 use super::report::{Order, ReportedResults, numbered_orders, with_results};
 use super::{KnownThen, ResourceMaker, is_vital};
 use crate::fhir::derived;
+use crate::hl7::plan::PlannedCommand;
+use crate::merged;
 
 const REQUEST: &str = "ServiceRequest";
 
+/// Results whose ids are looked up concurrently.
+const LOOKUPS_AT_ONCE_MAX: usize = 32;
+
 impl ResourceMaker<'_> {
+    /// A filler number that is reused for another patient gives a result the id of that patient's.
+    /// Such a result gets an id that includes its own patient.
+    pub(super) async fn keep_results_apart(
+        &self,
+        step: &mut PlannedCommand,
+    ) -> Result<(), SubmitError> {
+        let Command::RecordObservations(report) = &mut step.command else { return Ok(()) };
+        if is_vital(&report.observations) {
+            return Ok(());
+        }
+        let (patient, mut records) = (&step.patient, None);
+        for chunk in report.observations.chunks_mut(LOOKUPS_AT_ONCE_MAX) {
+            let mut lookups = Vec::with_capacity(chunk.len());
+            for one in chunk.iter() {
+                let (tenant, id) = (&self.gateway.tenant, one.id.as_str());
+                lookups.push(query::resource_owners(self.snapshot, tenant, "Observation", id));
+            }
+            let owners = futures::future::try_join_all(lookups).await?;
+            for (observation, owners) in chunk.iter_mut().zip(owners) {
+                if owners.is_empty() || owners.contains(patient) {
+                    continue;
+                }
+                if records.is_none() {
+                    records = Some(merged::records(self.snapshot, patient).await?);
+                }
+                if records.iter().flatten().any(|record| owners.contains(record)) {
+                    continue;
+                }
+                let name = format!("{}\n{}", observation.id, patient.key());
+                let digest = MessageDigest::of(name.as_bytes()).to_hex();
+                let own = ObservationId::new(format!("hl7-{}", &digest[..32]));
+                let others = report.other_names.remove(&observation.id);
+                report.other_names.extend(others.map(|others| (own.clone(), others)));
+                observation.id = own;
+            }
+        }
+        Ok(())
+    }
+
     /// The reports of orders with a number, and the stay if nobody told of it before, with its
     /// reference. What monitors send has neither, and costs one look at most.
     pub(super) async fn of_results(
@@ -61,7 +107,8 @@ impl ResourceMaker<'_> {
         for order in &orders {
             let Some((mut made, results)) = self.mapping.report(order, &results) else { continue };
             made.set("encounter", stay.as_ref().map(|stay| json!({ "reference": stay })));
-            made.set("basedOn", self.answered(&mut drafts, patient, order).await?);
+            let request = self.answered(&mut drafts, order, made.body()).await?;
+            made.set("basedOn", request);
             let add = |before: &[Value]| with_results(before, &results);
             drafts.add_listing(self, made, ("result", &add)).await?;
         }
@@ -73,27 +120,40 @@ impl ResourceMaker<'_> {
     async fn answered(
         &self,
         drafts: &mut Drafts,
-        patient: &EntityId,
         order: &Order<'_>,
+        report: &Map<String, Value>,
     ) -> Result<Option<Value>, SubmitError> {
-        for (field, kind) in [(3, "filler"), (2, "placer")] {
-            let Some(number) = order.number(field) else { continue };
-            let number = number.component(1).subcomponent(1).value();
-            let id = named_id(patient, REQUEST, &DraftName::Sender(format!("{kind}\n{number}")));
-            let known = derived::known(self.snapshot, patient, (REQUEST, &id)).await?;
-            let Some(known) = known else { continue };
-            if let Some(Value::Object(body)) = &known.body
-                && order.is_final()
-                && body.get("status").and_then(Value::as_str) == Some("active")
-                && drafts.find(REQUEST, &id).is_none()
-            {
-                let mut done = body.clone();
-                done.insert("status".to_owned(), Value::from("completed"));
-                drafts.push(Some(Draft::over(done, (known.body.clone(), known.version))));
-            }
-            return Ok(Some(json!([{ "reference": format!("{REQUEST}/{id}") }])));
+        let name = |(field, kind): (usize, &str)| {
+            let number = order.number(field)?.component(1).subcomponent(1).value();
+            Some(DraftName::Sender(format!("{kind}\n{number}")).as_text())
+        };
+        let names = [(3, "filler"), (2, "placer")].into_iter().filter_map(name).collect();
+        let code = report.get("code").and_then(|code| code.pointer("/coding/0/code")?.as_str());
+        let code = code.map(str::to_owned);
+        let item = Item {
+            resource_type: REQUEST,
+            names,
+            body: report,
+            aliases: &[],
+            action: Action::Other,
+        };
+        let reach = Reach { suffix: code.as_ref(), searches: false };
+        let Lookup::Found(mut found) = drafts.items.find(self, &item, reach).await? else {
+            return Ok(None);
+        };
+        // Of several equal orders the first open one is answered.
+        let is_active = |one: &Located| {
+            let body = one.known.as_ref().and_then(|known| known.body.as_ref());
+            body.is_some_and(|body| body["status"] == "active")
+        };
+        let located = found.swap_remove(found.iter().position(is_active).unwrap_or(0));
+        let reference = format!("{REQUEST}/{}", located.id);
+        if order.is_final() && is_active(&located) && drafts.find(REQUEST, &located.id).is_none() {
+            let mut done = Draft::of_item(REQUEST, located);
+            done.body.insert("status".to_owned(), Value::from("completed"));
+            drafts.push(Some(done));
         }
-        Ok(None)
+        Ok(Some(json!([{ "reference": reference }])))
     }
 }
 

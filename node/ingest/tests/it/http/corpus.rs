@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use node_ingest::limits::IngestLimits;
 use serde_json::{Value, json};
 
 use super::world::{Node, TREATS, bundle};
@@ -159,7 +160,9 @@ async fn load(node: &Node, files: &[PathBuf], shows: bool) -> Table {
 async fn twice(folders: &[&str]) {
     let Some(corpus) = corpus() else { return };
     for folder in folders {
-        let node = Node::new().await;
+        // The official examples are tagged as test data.
+        let node =
+            Node::with(IngestLimits { accepts_test_data: true, ..IngestLimits::default() }).await;
         let mut found = Vec::new();
         files(&corpus.join(folder), &mut found);
         // Directories first, as every loader has it: references to them are by identifier.

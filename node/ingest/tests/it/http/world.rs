@@ -232,8 +232,10 @@ pub(crate) fn bundle(kind: &str, entries: &[Value]) -> Value {
     json!({ "resourceType": "Bundle", "type": kind, "entry": entries })
 }
 
-/// An entry that creates a resource under a urn.
+/// An entry that creates a resource with a UUID as its placeholder and its id, as Synthea does.
 pub(crate) fn created(uuid: &str, resource: &Value) -> Value {
+    let mut resource = resource.clone();
+    resource["id"] = json!(uuid);
     let url = resource["resourceType"].clone();
     json!({
         "fullUrl": format!("urn:uuid:{uuid}"),

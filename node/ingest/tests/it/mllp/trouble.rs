@@ -189,7 +189,7 @@ async fn a_full_disk_takes_nothing_and_says_so_ack_1() {
     let message = heart_rate("4711", "R1", "80");
     world.store.refuse_next_commit(CommitError::NoSpace);
     let ack = client.exchange(&message).await;
-    assert_eq!((ack.msa(), ack.code()), (("AE", "R1"), "MED-NODE-003"), "{}", ack.0);
+    assert_eq!((ack.msa(), ack.code()), (("AR", "R1"), "MED-NODE-003"), "{}", ack.0);
     assert!(ack.field("ERR", 8).starts_with("retry"), "{}", ack.0);
     assert_eq!(ack.field("ERR", 3).split('^').next(), Some("207"));
     assert!(world.quarantined().await.is_empty(), "the sender keeps it");
@@ -205,7 +205,7 @@ async fn what_quarantine_cannot_keep_stays_with_the_sender() {
     // One commit archives the bytes, the next would name them.
     world.store.refuse_next_commit(CommitError::NoSpace);
     let ack = client.exchange(&wrong).await;
-    assert_eq!((ack.msa(), ack.code()), (("AE", "R1"), "MED-NODE-003"), "{}", ack.0);
+    assert_eq!((ack.msa(), ack.code()), (("AR", "R1"), "MED-NODE-003"), "{}", ack.0);
     assert!(world.quarantined().await.is_empty());
     assert_eq!(client.exchange(&wrong).await.code(), "MED-HL7-010");
     assert_eq!(world.quarantined().await.len(), 1);
@@ -232,10 +232,10 @@ async fn a_stopped_store_acknowledges_nothing_ack_1() {
     world.store.stop("write failed");
     for message in [heart_rate("4711", "R1", "80"), heart_rate("4711", "R1", "fast")] {
         let ack = client.exchange(&message).await;
-        assert_eq!((ack.msa(), ack.code()), (("AE", "R1"), "MED-NODE-002"), "{}", ack.0);
+        assert_eq!((ack.msa(), ack.code()), (("AR", "R1"), "MED-NODE-002"), "{}", ack.0);
     }
     let repeat = client.exchange(&adt("A01", "C1")).await;
-    assert_eq!(repeat.msa().0, "AE", "a repeat is not answered without its record (AUD-1)");
+    assert_eq!(repeat.msa().0, "AR", "a repeat is not answered without its record (AUD-1)");
 }
 
 #[tokio::test]

@@ -1,0 +1,124 @@
+//! Comparison of the codes of two items: the ordered service, the drug, the allergen.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+/// Codes that stand for anything without a code of its own, so that only the text identifies it.
+/// The numbers are "substance", "drug or medicament", "allergy to substance", "other" and "unknown"
+/// of SNOMED CT, and "unknown vaccine" of CVX.
+const CATCH_ALL: [&str; 20] = [
+    "OTH",
+    "OTHER",
+    "UNK",
+    "UNKNOWN",
+    "NI",
+    "NA",
+    "MISC",
+    "NOS",
+    "FT",
+    "TEXT",
+    "FREETEXT",
+    "NF",
+    "NONFORM",
+    "UNCODED",
+    "105590001",
+    "410942007",
+    "419199007",
+    "74964007",
+    "261665006",
+    "999",
+];
+/// Characters that two words must share at their start to count as forms of one word.
+const STEM_CHARACTERS: usize = 5;
+
+/// How the code of a received item relates to that of a stored one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CodeMatch {
+    Same,
+    /// The same local code with an unrelated text.
+    Reworded,
+    /// One of them has no code.
+    Unknown,
+    /// Different codes of different code systems.
+    Incomparable,
+    Different,
+}
+
+fn text<'a>(value: &'a Value, name: &str) -> &'a str {
+    value[name].as_str().unwrap_or_default()
+}
+
+fn codings(concept: &Value) -> Vec<&Value> {
+    let all = concept["coding"].as_array().into_iter().flatten();
+    all.filter(|one| !text(one, "system").ends_with("/data-absent-reason")).collect()
+}
+
+/// The words of a concept's text or first display, in lower case.
+fn words(concept: &Value) -> BTreeSet<String> {
+    let displays = codings(concept).into_iter().map(|one| text(one, "display"));
+    let label = std::iter::once(text(concept, "text")).chain(displays).find(|one| !one.is_empty());
+    let words = label.unwrap_or_default().split(|one: char| !one.is_alphanumeric());
+    words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+/// Whether each word of one text occurs in the other, as in "Penicillins" and "Penicillin G".
+fn is_within(part: &BTreeSet<String>, whole: &BTreeSet<String>) -> bool {
+    let extends =
+        |long: &str, short: &str| short.len() >= STEM_CHARACTERS && long.starts_with(short);
+    part.iter()
+        .all(|one| whole.iter().any(|two| one == two || extends(one, two) || extends(two, one)))
+}
+
+fn is_catch_all(coding: &Value) -> bool {
+    let code = text(coding, "code");
+    let is_filler = |digit: char| code.chars().all(|one| one == digit);
+    CATCH_ALL.iter().any(|one| one.eq_ignore_ascii_case(code))
+        || is_filler('0')
+        || code.len() > 3 && is_filler('9')
+}
+
+fn is_standard(coding: &Value) -> bool {
+    let system = text(coding, "system");
+    !system.is_empty() && !system.starts_with("urn:medulla:")
+}
+
+/// Compares two `CodeableConcept`s. `aliases`: further codes of the received item, such as the
+/// ordered drug of an encoded prescription.
+pub(super) fn compare((sent, aliases): (&Value, &[String]), stored: &Value) -> CodeMatch {
+    let (ours, theirs) = (codings(sent), codings(stored));
+    let (our_words, their_words) = (words(sent), words(stored));
+    if ours.is_empty() && our_words.is_empty() || theirs.is_empty() && their_words.is_empty() {
+        return CodeMatch::Unknown;
+    }
+    let has = |all: &[&Value], code: &str| all.iter().any(|one| text(one, "code") == code);
+    let is_alias = aliases.iter().any(|alias| !has(&ours, alias) && has(&theirs, alias));
+    let has_same_words = our_words == their_words;
+    if is_alias || has_same_words && !our_words.is_empty() {
+        return CodeMatch::Same;
+    }
+    let pairs = || ours.iter().flat_map(|one| theirs.iter().map(move |two| (*one, *two)));
+    let has_same = |name: &str, (one, two): (&Value, &Value)| {
+        text(one, name).eq_ignore_ascii_case(text(two, name))
+    };
+    let shared: Vec<(&Value, &Value)> = pairs().filter(|pair| has_same("code", *pair)).collect();
+    let is_related = is_within(&our_words, &their_words) || is_within(&their_words, &our_words);
+    match shared.iter().find(|(one, _)| !is_catch_all(one)) {
+        Some(pair) if is_related || is_standard(pair.0) && has_same("system", *pair) => {
+            CodeMatch::Same
+        }
+        Some(_) => CodeMatch::Reworded,
+        None if !shared.is_empty() && (our_words.is_empty() || their_words.is_empty()) => {
+            if has_same_words {
+                CodeMatch::Same
+            } else {
+                CodeMatch::Unknown
+            }
+        }
+        None if !shared.is_empty() || pairs().any(|pair| has_same("system", pair)) => {
+            CodeMatch::Different
+        }
+        None if ours.is_empty() && theirs.is_empty() => CodeMatch::Different,
+        None => CodeMatch::Incomparable,
+    }
+}

@@ -1,0 +1,122 @@
+//! Test and training data stay out of patient records. Input is test data if it is marked as such
+//! or if the profile of its source has `is_test`. It is rejected and quarantined, never dropped.
+//!
+//! | format | mark | checked in |
+//! |---|---|---|
+//! | HL7 v2 | MSH-11 | `schema_hl7::typed` |
+//! | X12 | ISA15 | `schema_x12::test_interchanges` |
+//! | FHIR | `HTEST` in `meta.security` or `meta.tag` | `check_resource`, `check_bundle` |
+//! | C-CDA, tables | `HTEST` as confidentiality code, or in a mapped resource | `Screen` |
+//!
+//! With `accept_test_data` the marks are ignored. `is_test` is an operator's decision about one
+//! source and always applies.
+
+use schema_drafts::{Format, LeftOut, Part};
+use schema_fhir::{FhirError, Resource};
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::{EntityId, EntityKind, SourceId};
+use serde_json::Value;
+
+use crate::error::ApiError;
+use crate::foreign::ForeignFile;
+use crate::gateway::Gateway;
+
+/// The code system of `HTEST`: current, of STU3, and as an OID.
+const ACT_REASON: [&str; 3] = [
+    "http://terminology.hl7.org/CodeSystem/v3-ActReason",
+    "http://hl7.org/fhir/v3/ActReason",
+    "urn:oid:2.16.840.1.113883.5.8",
+];
+const MARKED: &str = "the input is marked as test data and is not recorded";
+
+fn rejection(place: &str, reason: &str) -> FhirError {
+    FhirError::new(ErrorCode::FileNotProduction, place, reason).with_status(422)
+}
+
+/// Rejects all input of a source whose profile has `is_test`.
+///
+/// # Errors
+/// `MED-FILE-009`, or why the profile cannot be read.
+pub async fn check_source(gateway: &Gateway, source: &SourceId) -> Result<(), ApiError> {
+    let knowledge = gateway.registry.current(gateway).await?;
+    if knowledge.sources.get(source.as_str()).is_some_and(|record| record.profile.is_test) {
+        let reason = "the source is configured as a test system; its input is not recorded";
+        return Err(rejection("", reason).into());
+    }
+    Ok(())
+}
+
+/// Whether a resource has the security label or the tag `HTEST`.
+fn is_labelled(resource: &Value) -> bool {
+    let lists = ["security", "tag"].into_iter().map(|name| &resource["meta"][name]);
+    lists.filter_map(Value::as_array).flatten().any(|coding| {
+        coding["code"] == "HTEST"
+            && coding["system"].as_str().is_none_or(|system| ACT_REASON.contains(&system))
+    })
+}
+
+/// Rejects a labelled resource of a patient or of a device, whose values reach patients. A resource
+/// that is stored with the label already can still be changed in its record.
+///
+/// # Errors
+/// `MED-FILE-009`.
+pub(crate) fn check_resource(
+    gateway: &Gateway,
+    (owner, resource): (&EntityId, &Resource),
+    stored: Option<&(EntityId, Value)>,
+) -> Result<(), FhirError> {
+    let is_exempt = gateway.limits.accepts_test_data
+        || owner.kind() == EntityKind::Facility
+        || stored.is_some_and(|(entity, body)| entity == owner && is_labelled(body));
+    if is_exempt || !is_labelled(resource.value()) {
+        return Ok(());
+    }
+    Err(rejection(&format!("{}.meta", resource.resource_type()), MARKED))
+}
+
+/// Rejects a labelled bundle as a whole: the label applies to every entry.
+///
+/// # Errors
+/// `MED-FILE-009`.
+pub(crate) fn check_bundle(accepts_test_data: bool, bundle: &Resource) -> Result<(), FhirError> {
+    if accepts_test_data || !is_labelled(bundle.value()) {
+        return Ok(());
+    }
+    Err(rejection("Bundle.meta", MARKED))
+}
+
+/// Finds the parts of a file that are test data.
+pub(crate) struct Screen {
+    is_active: bool,
+    /// Whether the file is X12 with both test and production interchanges.
+    is_mixed: bool,
+}
+
+/// For each X12 interchange, whether it is a test. The reader reports bytes that are not X12.
+fn interchanges(bytes: &[u8]) -> Vec<bool> {
+    schema_x12::test_interchanges(bytes).unwrap_or_default()
+}
+
+impl Screen {
+    /// # Errors
+    /// `MED-FILE-009` when the whole file is test data: it is then quarantined as one item.
+    pub(crate) fn of(file: &ForeignFile, accepts_test_data: bool) -> Result<Self, FhirError> {
+        let is_active = !accepts_test_data;
+        let is_checked = is_active && file.format == Format::X12;
+        let tests = if is_checked { interchanges(&file.bytes) } else { Vec::new() };
+        if tests.contains(&true) && !tests.contains(&false) {
+            return Err(rejection("ISA15", MARKED));
+        }
+        Ok(Self { is_active, is_mixed: tests.contains(&true) })
+    }
+
+    /// Leaves out a part that is test data, so that it is quarantined.
+    pub(crate) fn apply(&self, part: &mut Part) {
+        let is_test = self.is_mixed && interchanges(part.bytes.expose()).contains(&true)
+            || self.is_active && part.drafts.iter().any(|one| is_labelled(one.resource.expose()));
+        if is_test {
+            part.drafts.clear();
+            part.left = vec![LeftOut::new(ErrorCode::FileNotProduction, &part.place, MARKED)];
+        }
+    }
+}

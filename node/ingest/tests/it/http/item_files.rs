@@ -1,0 +1,156 @@
+//! Claims and document entries: one never replaces another, and updates find theirs.
+
+use serde_json::{Value, json};
+
+use super::world::{Answer, Node, TREATS};
+
+/// An interchange with one transaction; `usage` is ISA15.
+fn interchange(usage: char, (code, set, guide): (&str, &str, &str), body: &str) -> String {
+    format!(
+        "ISA*00*          *00*          *ZZ*CLINIC         *ZZ*PAYER          *261120*1200*^*00501*\
+         000000007*0*{usage}*:~GS*{code}*CLINIC*PAYER*20261120*1200*7*X*{guide}~\
+         ST*{set}*0001*{guide}~{body}SE*{}*0001~GE*1*7~IEA*1*000000007~",
+        body.matches('~').count() + 2
+    )
+}
+
+/// A claim under the patient control number ACCT1.
+#[derive(Clone, Copy)]
+pub(super) struct Claim {
+    pub(super) usage: char,
+    pub(super) member: &'static str,
+    pub(super) day: &'static str,
+    pub(super) amount: u32,
+    pub(super) frequency: char,
+    pub(super) prior: &'static str,
+}
+
+pub(super) const CLAIM: Claim =
+    Claim { usage: 'P', member: "M1", day: "20261001", amount: 100, frequency: '1', prior: "" };
+
+impl Claim {
+    pub(super) fn text(self) -> String {
+        let Self { usage, member, day, amount, frequency, prior } = self;
+        let prior = if prior.is_empty() { String::new() } else { format!("REF*F8*{prior}~") };
+        let body = format!(
+            "BHT*0019*00*B1*20261120*1200*CH~HL*1**20*1~NM1*85*2*ELM CLINIC*****XX*1234567893~\
+             HL*2*1*22*0~SBR*P*18*******CI~NM1*IL*1*WREN{member}*IDA****MI*{member}~\
+             DMG*D8*19800101*F~NM1*PR*2*ACME*****PI*A1~\
+             CLM*ACCT1*{amount}***11:B:{frequency}*Y*A*Y*Y~{prior}HI*ABK:I10~\
+             LX*1~SV1*HC:99213*{amount}*UN*1***1~DTP*472*D8*{day}~"
+        );
+        interchange(usage, ("HC", "837", "005010X222A1"), &body)
+    }
+}
+
+fn payment(day: &str, amount: u32, payer_number: &str) -> String {
+    let body = format!(
+        "BPR*I*{amount}*C*CHK************20261120~TRN*1*{payer_number}*1999999999~\
+         N1*PR*ACME~REF*2U*A1~N1*PE*ELM CLINIC*XX*1234567893~LX*1~\
+         CLP*ACCT1*1*{amount}*{amount}**12*{payer_number}~NM1*QC*1*WRENM1*IDA****MI*M1~\
+         SVC*HC:99213*{amount}*{amount}~DTM*472*{day}~"
+    );
+    interchange('P', ("HP", "835", "005010X221A1"), &body)
+}
+
+/// A document with one problem, whose id does not depend on the patient.
+pub(super) fn document(mrn: &str, confidentiality: &str, end: &str) -> String {
+    format!(
+        r#"<ClinicalDocument xmlns="urn:hl7-org:v3"
+          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">
+        <id root="1.2.8" extension="{mrn}"/>
+        <code code="34133-9" codeSystem="2.16.840.1.113883.6.1"/>
+        <title>Summary</title><effectiveTime value="20261120"/>
+        <confidentialityCode code="{confidentiality}"/>
+        <recordTarget><patientRole><id root="1.2.9" extension="{mrn}"/><patient>
+          <name><given>Ida</given><family>Wren</family></name><birthTime value="19800101"/>
+        </patient></patientRole></recordTarget>
+        <component><structuredBody><component><section><title>Problems</title><text>Gout</text>
+          <entry><observation classCode="OBS" moodCode="EVN">
+            <templateId root="2.16.840.1.113883.10.20.22.4.4"/><id root="1.2.7" extension="1"/>
+            <code code="55607006" codeSystem="2.16.840.1.113883.6.96"/>
+            <statusCode code="completed"/>
+            <effectiveTime><low value="20250101"/>{end}</effectiveTime>
+            <value xsi:type="CD" code="90560007" codeSystem="2.16.840.1.113883.6.96"/>
+          </observation></entry>
+        </section></component></structuredBody></component></ClinicalDocument>"#
+    )
+}
+
+pub(super) async fn upload(node: &Node, text: String) -> Answer {
+    node.send("POST", "/api/v1/files?source=clinic", TREATS, text).await
+}
+
+/// Uploads a file, and returns the reference of its resource of a type.
+async fn stored(node: &Node, text: String, resource_type: &str) -> String {
+    let answer = upload(node, text).await.expect(200);
+    assert_eq!(answer.at("/left_out"), &json!([]));
+    let references = answer.list("/resources").iter().map(|one| one["resource"].as_str().unwrap());
+    let prefix = format!("{resource_type}/");
+    references.into_iter().find(|one| one.starts_with(&prefix)).unwrap().to_owned()
+}
+
+async fn read(node: &Node, reference: &str) -> Value {
+    node.get(&format!("/fhir/{reference}")).await.expect(200).json
+}
+
+#[tokio::test]
+async fn claims_under_one_account_number_stay_apart() {
+    let node = Node::new().await;
+    let claim = async |claim: Claim| stored(&node, claim.text(), "Claim").await;
+    let later = Claim { day: "20261015", amount: 60, ..CLAIM };
+    let (first, second) = (claim(CLAIM).await, claim(later).await);
+    let other_member = claim(Claim { member: "M2", ..CLAIM }).await;
+    assert!(first != second && first != other_member && second != other_member);
+    assert_eq!(claim(Claim { amount: 65, ..later }).await, second, "a resubmission");
+
+    let moved = Claim { day: "20261020", frequency: '7', prior: "ICN1", ..CLAIM };
+    upload(&node, moved.text()).await.refused(409, "MED-PAT-010");
+    let benefit = stored(&node, payment("20261001", 100, "ICN1"), "ExplanationOfBenefit").await;
+    assert_eq!(read(&node, &benefit).await["claim"]["reference"], first);
+    assert_eq!(claim(moved).await, first, "found by the payer claim control number");
+
+    assert_eq!(claim(Claim { frequency: '8', prior: "ICN2", ..later }).await, second);
+    assert_eq!(read(&node, &second).await["status"], "cancelled");
+    assert_eq!(read(&node, &first).await["status"], "active");
+}
+
+#[tokio::test]
+async fn a_payment_that_precedes_its_claim_settles_that_claim() {
+    let node = Node::new().await;
+    let first = stored(&node, CLAIM.text(), "Claim").await;
+    stored(&node, payment("20261015", 60, "ICN2"), "ExplanationOfBenefit").await;
+    stored(&node, Claim { day: "20261015", amount: 60, ..CLAIM }.text(), "Claim").await;
+    let pays = [("x-medulla-principal", "office:kim"), ("x-medulla-purpose", "HPAYMT")];
+    let listed = node.send("GET", "/api/v1/claims/unpaid", &pays, "").await.expect(200);
+    let [unpaid] = listed.list("/unpaid") else { panic!("{}", listed.text) };
+    assert!(first.ends_with(unpaid["claim"].as_str().unwrap()), "{unpaid}");
+}
+
+#[tokio::test]
+async fn a_document_entry_follows_a_merge() {
+    let node = Node::new().await;
+    let problem = stored(&node, document("A", "N", ""), "Condition").await;
+    let retired = read(&node, &problem).await["subject"]["reference"].clone();
+    let survivor = json!({
+        "resourceType": "Patient", "id": "b",
+        "identifier": [{ "system": "urn:oid:1.2.9", "value": "B" }],
+        "name": [{ "family": "Wren", "given": ["Ida"] }], "birthDate": "1980-01-01",
+        "link": [{ "type": "replaces", "other": { "reference": retired } }],
+    });
+    node.put("/fhir/Patient/b", &survivor).await.expect(201);
+    let resolved = document("B", "N", r#"<high value="20261101"/>"#);
+    assert_eq!(stored(&node, resolved, "Condition").await, problem);
+    let condition = read(&node, &problem).await;
+    assert_eq!(condition["abatementDateTime"], "2026-11-01");
+    assert_eq!(condition["subject"]["reference"], retired, "an unmerge would separate it again");
+}
+
+#[tokio::test]
+async fn a_claim_outside_a_transaction_set_is_quarantined_loss_1() {
+    let node = Node::new().await;
+    let damaged = Claim { member: "M2", ..CLAIM }.text().replace("~ST*837", "~XT*837");
+    let answer = upload(&node, CLAIM.text() + &damaged).await.expect(200);
+    assert_eq!(answer.at("/left_out/0/code"), "MED-FILE-006");
+    assert_eq!(answer.list("/quarantined").len(), 1);
+}

@@ -1,0 +1,178 @@
+//! One item never replaces another, and updates find their item, also across merges.
+
+use serde_json::Value;
+
+use crate::mllp::world::{Ack, World, join};
+
+/// Sends messages whose times increase.
+struct Feed {
+    world: World,
+    count: u32,
+}
+
+impl Feed {
+    async fn new() -> Self {
+        Self { world: World::new().await, count: 0 }
+    }
+
+    async fn exchange(
+        &mut self,
+        (sender, kind, mrn): (&str, &str, &str),
+        segments: &[&str],
+    ) -> Ack {
+        self.count += 1;
+        let count = self.count;
+        let msh =
+            format!("MSH|^~\\&|{sender}|NORTH|||2026112009{count:02}00||{kind}|C{count}|P|2.5.1");
+        let pid = format!("PID|1||{mrn}^^^NORTH^MR||Canary^Ada||19610504|F");
+        self.world.client().await.exchange(&join(&[&[&*msh, &*pid], segments].concat())).await
+    }
+
+    async fn send(&mut self, header: (&str, &str, &str), segments: &[&str]) {
+        let ack = self.exchange(header, segments).await;
+        assert_eq!((ack.msa().0, ack.code()), ("AA", ""), "{}", ack.0);
+    }
+
+    /// Two elements of each resource, sorted.
+    async fn listed(&self, (mrn, resource_type): (&str, &str), pointers: [&str; 2]) -> Vec<String> {
+        let all = self.world.resources(&format!("NORTH.{mrn}"), resource_type).await;
+        let line = |one: &Value| {
+            pointers.map(|at| one.pointer(at).and_then(Value::as_str).unwrap_or("-")).join(" ")
+        };
+        let mut lines: Vec<String> = all.iter().map(line).collect();
+        lines.sort();
+        lines
+    }
+
+    async fn drugs(&self, mrn: &str) -> Vec<String> {
+        let drug = "/medicationCodeableConcept/coding/0/code";
+        self.listed((mrn, "MedicationRequest"), [drug, "/status"]).await
+    }
+
+    async fn orders(&self) -> Vec<String> {
+        self.listed(("1", "ServiceRequest"), ["/code/coding/0/code", "/status"]).await
+    }
+}
+
+const DIGOXIN: &str = "RXE||DIG^Digoxin^L|125||ug";
+const INSULIN: &str = "RXE||INS^Insulin^L|8||U";
+const SODIUM: &str = "OBR|1|77||NA1^Sodium^L";
+const LIPASE: &str = "OBR|2|77||LIP^Lipase^L";
+
+#[tokio::test]
+async fn prescriptions_of_two_systems_with_one_number_stay_apart() {
+    for (first, second) in [("5^CARDIO", "5^ENDO"), ("5", "5")] {
+        let mut feed = Feed::new().await;
+        feed.send(("CARDIO", "RDE^O11", "1"), &[&format!("ORC|NW|{first}"), DIGOXIN]).await;
+        feed.send(("ENDO", "RDE^O11", "1"), &[&format!("ORC|NW|{second}"), INSULIN]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG active", "INS active"]);
+        let ack = feed.exchange(("OTHER", "ORM^O01", "1"), &["ORC|DC|5"]).await;
+        assert_eq!((ack.msa().0, ack.code()), ("AE", "MED-PAT-010"), "{}", ack.0);
+        assert_eq!(feed.world.quarantined().await.len(), 1);
+        let given = [&format!("ORC|RE|{second}"), "RXA|0|1|20261120093000||INS^Insulin^L|8|U"];
+        feed.send(("MAR", "RAS^O17", "1"), &given).await;
+        feed.send(("ENDO", "ORM^O01", "1"), &[&format!("ORC|DC|{second}")]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG active", "INS stopped"]);
+        let dose = feed.world.resources("NORTH.1", "MedicationAdministration").await.remove(0);
+        let requests = feed.world.resources("NORTH.1", "MedicationRequest").await;
+        let insulin = requests.iter().find(|one| one["status"] == "stopped").unwrap();
+        let insulin = format!("MedicationRequest/{}", insulin["id"].as_str().unwrap());
+        assert_eq!(dose["request"]["reference"], insulin);
+    }
+}
+
+#[tokio::test]
+async fn a_changed_or_encoded_prescription_stays_one() {
+    let mut feed = Feed::new().await;
+    feed.send(("CPOE", "OMP^O09", "1"), &["ORC|NW|5^CPOE", "RXO|DIG^Digoxin^L|125||ug"]).await;
+    let encoded = ["ORC|NW|5^CPOE|90^RX", "RXE||0173^Lanoxin^NDC|125||ug"];
+    feed.send(("RX", "RDE^O11", "1"), &encoded).await;
+    feed.send(("RX", "RDE^O11", "1"), &["ORC|XO||90^RX", "RXE||0527^Digox^NDC|250||ug"]).await;
+    assert_eq!(feed.drugs("1").await, ["0527 active"]);
+}
+
+#[tokio::test]
+async fn tests_under_one_number_are_cancelled_and_answered_separately() {
+    let mut feed = Feed::new().await;
+    let order = ["ORC|NW|77", SODIUM, "ORC|NW|77", LIPASE];
+    for _ in 0..2 {
+        feed.send(("CPOE", "ORM^O01", "1"), &order).await;
+    }
+    feed.send(("CPOE", "ORM^O01", "1"), &["ORC|NW|77", "OBR|1|77||CRP^C-reactive protein^L"]).await;
+    let result = [
+        &format!("{LIPASE}|||20261120080000{}F", "|".repeat(18)),
+        "OBX|1|NM|LIP^Lipase^L||40|U/L|||||F",
+    ];
+    feed.send(("LAB", "ORU^R01", "1"), &result).await;
+    feed.send(("CPOE", "ORM^O01", "1"), &["ORC|CA|77", "OBR|1|77||CRP^CRP^L"]).await;
+    assert_eq!(feed.orders().await, ["CRP revoked", "LIP completed", "NA1 active"]);
+}
+
+#[tokio::test]
+async fn a_cancellation_without_a_service_applies_to_the_whole_order() {
+    let mut feed = Feed::new().await;
+    feed.send(("CPOE", "ORM^O01", "1"), &["ORC|NW|77", SODIUM, "ORC|NW|77", LIPASE]).await;
+    feed.send(("LAB", "ORM^O01", "1"), &["ORC|SC|77|||IP", LIPASE]).await;
+    feed.send(("CPOE", "ORM^O01", "1"), &["ORC|CA|77"]).await;
+    assert_eq!(feed.orders().await, ["LIP revoked", "NA1 revoked"]);
+}
+
+#[tokio::test]
+async fn allergies_under_one_code_are_distinguished_by_their_text() {
+    let mut feed = Feed::new().await;
+    let (kiwi, nickel) = ("AL1|1|FA|UNK^Kiwi^L", "AL1|2|MA|UNK^Nickel^L");
+    feed.send(("ADT", "ADT^A28", "1"), &[kiwi, nickel, "AL1|3|DA|PCN^Penicillin^L"]).await;
+    feed.send(("ADT", "ADT^A31", "1"), &[nickel, "AL1|2|DA|PCN^Penicillins^L"]).await;
+    feed.send(("ADT", "ADT^A60", "1"), &["IAM|1|MA|UNK^Nickel^L|||D"]).await;
+    let pointers = ["/code/coding/0/display", "/verificationStatus/coding/0/code"];
+    let allergies = feed.listed(("1", "AllergyIntolerance"), pointers).await;
+    assert_eq!(allergies, ["Kiwi -", "Nickel entered-in-error", "Penicillins -"]);
+}
+
+#[tokio::test]
+async fn documents_of_two_senders_with_one_number_stay_apart() {
+    let mut feed = Feed::new().await;
+    let txa = "TXA|1|CN||||||||||300";
+    feed.send(("CARDIO", "MDM^T02", "1"), &[txa, "OBX|1|TX|N^Note||Sinus rhythm"]).await;
+    feed.send(("ENDO", "MDM^T02", "1"), &[txa, "OBX|1|TX|N^Note||Euthyroid"]).await;
+    feed.send(("ENDO", "MDM^T11", "1"), &[txa]).await;
+    let documents = feed.listed(("1", "DocumentReference"), ["/meta/source", "/status"]).await;
+    let expected = ["CARDIO%7CNORTH current", "ENDO%7CNORTH entered-in-error"];
+    assert_eq!(documents, expected.map(|line| format!("urn:medulla:source:{line}")));
+}
+
+#[tokio::test]
+async fn results_of_two_patients_with_one_filler_number_have_different_ids() {
+    let mut feed = Feed::new().await;
+    let result = ["OBR|1||F1|LIP^Lipase^L|||20261120080000", "OBX|1|NM|LIP^Lipase^L||40|U/L|||||F"];
+    let mut references = Vec::new();
+    for mrn in ["1", "2", "2"] {
+        feed.send(("LAB", "ORU^R01", mrn), &result).await;
+        let reports = feed.world.resources(&format!("NORTH.{mrn}"), "DiagnosticReport").await;
+        references.push(reports[0]["result"].clone());
+    }
+    assert_ne!(references[0], references[1]);
+    assert_eq!(references[1], references[2]);
+}
+
+#[tokio::test]
+async fn items_follow_chains_of_merges_and_an_unmerge() {
+    let mut feed = Feed::new().await;
+    feed.send(("RX", "RDE^O11", "1"), &["ORC|NW|5^RX", DIGOXIN]).await;
+    feed.send(("RX", "RDE^O11", "3"), &["ORC|NW|6^RX", INSULIN]).await;
+    for (survivor, retired) in [("2", "1"), ("3", "2")] {
+        feed.send(("ADT", "ADT^A40", survivor), &[&format!("MRG|{retired}^^^NORTH^MR")]).await;
+        feed.world.settled(&format!("NORTH.{retired}"), |state| state.merged_into.is_some()).await;
+    }
+    feed.send(("RX", "RDE^O11", "3"), &["ORC|HD|5^RX", DIGOXIN]).await;
+    feed.send(("RX", "ORM^O01", "1"), &["ORC|DC|6^RX"]).await;
+    assert_eq!(feed.drugs("1").await, ["DIG on-hold"]);
+    assert_eq!(feed.drugs("3").await, ["INS stopped"]);
+    feed.send(("ADT", "ADT^A37", "3"), &["PID|2||2^^^NORTH^MR"]).await;
+    feed.send(("RX", "RDE^O11", "3"), &["ORC|NW|5^RX", DIGOXIN]).await;
+    assert_eq!(feed.drugs("1").await, ["DIG on-hold"], "it is another patient's again");
+    feed.send(("RX", "RDE^O11", "2"), &["ORC|DC|5^RX", DIGOXIN]).await;
+    assert_eq!(feed.drugs("1").await, ["DIG stopped"]);
+    assert_eq!(feed.drugs("3").await, ["DIG active", "INS stopped"]);
+    feed.world.verify_audit().await;
+}

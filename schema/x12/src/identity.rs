@@ -1,0 +1,127 @@
+//! Which stored claim a received claim or a response is about. The candidates share the billing
+//! provider and the patient control number (CLM01), which providers reuse for every visit of an
+//! account. Payer, service dates, services, frequency code and payer claim control number decide.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use crate::systems;
+use crate::unpaid::{list, text};
+
+/// The result of comparing a received claim with the stored ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClaimMatch {
+    /// It is another claim.
+    New,
+    /// It repeats, corrects, replaces or voids the candidate at this position.
+    Same(usize),
+    /// It replaces or voids a claim, and several candidates fit.
+    Ambiguous,
+}
+
+/// The payer claim control numbers in a resource: CLP07 and REF*1K of a response, REF*F8 of a
+/// replacement or void.
+#[must_use]
+pub fn payer_numbers(resource: &Value) -> Vec<&str> {
+    let related = list(resource, "related").iter().map(|related| &related["reference"]);
+    let all = list(resource, "identifier").iter().chain(related);
+    all.filter(|one| one["system"] == systems::PAYER_CLAIM).map(|one| text(one, "/value")).collect()
+}
+
+/// The first and last day of service.
+fn service_days(resource: &Value) -> Option<(&str, &str)> {
+    let periods = ["/billablePeriod", "/request/identifier/period"];
+    let period = periods.into_iter().find_map(|pointer| resource.pointer(pointer))?;
+    let start = text(period, "/start").get(..10)?;
+    Some((start, text(period, "/end").get(..10).unwrap_or(start)))
+}
+
+/// Whether the service dates overlap; `None` if one of the resources has none.
+pub(crate) fn overlap(one: &Value, other: &Value) -> Option<bool> {
+    let (one, other) = (service_days(one)?, service_days(other)?);
+    Some(one.0 <= other.1 && other.0 <= one.1)
+}
+
+/// Whether two claims bill at least one service in common, or one of them lists none.
+fn share_service(one: &Value, other: &Value) -> bool {
+    fn services(claim: &Value) -> BTreeSet<[&str; 2]> {
+        let codes = ["/revenue/coding/0/code", "/productOrService/coding/0/code"];
+        list(claim, "item").iter().map(|item| codes.map(|pointer| text(item, pointer))).collect()
+    }
+    let (one, other) = (services(one), services(other));
+    one.is_empty() || other.is_empty() || !one.is_disjoint(&other)
+}
+
+fn has_same_payer(one: &Value, other: &Value) -> bool {
+    text(one, "/insurer/reference") == text(other, "/insurer/reference")
+}
+
+/// The positions of the candidates that satisfy the most important of some criteria, then the next.
+fn best<const N: usize>(ranks: impl Iterator<Item = (usize, [bool; N])>) -> Vec<usize> {
+    let ranks: Vec<(usize, [bool; N])> = ranks.collect();
+    let top = ranks.iter().map(|(_, rank)| *rank).max();
+    ranks.into_iter().filter(|(_, rank)| Some(*rank) == top).map(|(at, _)| at).collect()
+}
+
+/// Compares a received claim with stored ones. `answered`: the ids of the claims whose responses
+/// have the payer claim control number that the received claim refers to.
+#[must_use]
+pub fn same_claim(sent: &Value, stored: &[&Value], answered: &[String]) -> ClaimMatch {
+    let comparable = stored.iter().copied().enumerate().filter(|(_, claim)| {
+        has_same_payer(sent, claim) && claim["type"] == sent["type"] && claim["use"] == sent["use"]
+    });
+    let has_same_days = |claim: &Value| service_days(claim) == service_days(sent);
+    if list(sent, "related").is_empty() {
+        // An original is sent again, with corrections, after the payer has rejected it.
+        let mut same = comparable.filter(|(_, one)| has_same_days(one) && share_service(sent, one));
+        return same.next().map_or(ClaimMatch::New, |(at, _)| ClaimMatch::Same(at));
+    }
+    let numbers = payer_numbers(sent);
+    let is_named = |claim: &Value| {
+        answered.iter().any(|id| claim["id"] == id.as_str())
+            || payer_numbers(claim).iter().any(|number| numbers.contains(number))
+    };
+    if let Some(at) = stored.iter().position(|claim| is_named(claim)) {
+        return ClaimMatch::Same(at);
+    }
+    if !answered.is_empty() {
+        // The original has another patient control number.
+        return ClaimMatch::New;
+    }
+    let ranks = comparable.map(|(at, claim)| {
+        let overlaps = overlap(sent, claim).unwrap_or(false);
+        let has_same_total = claim["total"] == sent["total"];
+        let shares = overlaps && share_service(sent, claim);
+        (at, [overlaps, has_same_days(claim), shares, overlaps && has_same_total])
+    });
+    match best(ranks).as_slice() {
+        [] => ClaimMatch::New,
+        [only] => ClaimMatch::Same(*only),
+        [..] => ClaimMatch::Ambiguous,
+    }
+}
+
+/// The position of the claim that a payment or status response is about: among equally good ones
+/// the latest. `None` if there are no candidates.
+#[must_use]
+pub fn answered_claim(response: &Value, stored: &[&Value]) -> Option<usize> {
+    let numbers = payer_numbers(response);
+    let mut totals = list(response, "total").iter();
+    let billed = totals.find(|total| text(total, "/category/coding/0/code") == "submitted");
+    let amount = |money: &Value| money["value"].as_f64();
+    let billed = billed.and_then(|total| amount(&total["amount"]));
+    let payer = text(response, "/insurer/display");
+    let ranks = stored.iter().enumerate().map(|(at, claim)| {
+        let rank = [
+            payer_numbers(claim).iter().any(|number| numbers.contains(number)),
+            overlap(response, claim).unwrap_or(false),
+            has_same_payer(response, claim) || text(claim, "/insurer/display") == payer,
+            claim["patient"]["reference"] == response["patient"]["reference"],
+            billed.is_some() && billed == amount(&claim["total"]),
+            share_service(response, claim),
+        ];
+        (at, rank)
+    });
+    best(ranks).pop()
+}
