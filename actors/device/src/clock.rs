@@ -1,14 +1,93 @@
 //! The estimate of a device's clock error (DEV-3). A live batch shows the clock offset minus its
 //! delay on the way, and a delay is never negative; so the estimate rises at once to a batch with
 //! less delay and falls slowly otherwise. Batches that were stored on the device show nothing.
+//!
+//! A batch far behind the estimate is a backlog, and keeps its timestamps, until later batches
+//! stay behind by the same amount. That confirms a clock that was set back.
 
-use schema_types::device::SampleSummary;
+use schema_types::clinical::Observation;
+use schema_types::device::{ClockStep, SampleSummary};
 use schema_types::time::Timestamp;
 
-use crate::limits::{CLOCK_DECAY_DIVISOR, CLOCK_STEP_MICROS};
-use crate::state::State;
+use crate::limits::{
+    BACKLOG_MICROS_MAX, CLOCK_DECAY_DIVISOR, CLOCK_STEP_MICROS, INITIAL_CONFIRMATION_MICROS,
+    LIVE_DELAY_MICROS_MAX, STEP_CONFIRMATION_MICROS, STEP_DRIFT_DIVISOR,
+};
+use crate::state::{State, measured_at};
 
-/// Device clock minus hospital clock after a live batch, microseconds.
+/// What a batch shows of the device clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Assessment {
+    /// Device clock minus hospital clock after the batch, microseconds.
+    pub offset_micros: i64,
+    /// The unconfirmed step after the batch.
+    pub pending: Option<ClockStep>,
+    /// The step that the batch confirms: the values since then were dated too early.
+    pub confirmed: Option<ClockStep>,
+}
+
+/// Whether a batch had no timestamp and got the time of its arrival, which needs no correction.
+#[must_use]
+pub fn is_dated_by_arrival(summary: &SampleSummary) -> bool {
+    summary.device_time == summary.received_at
+}
+
+/// Distinguishes a live batch from a backlog and from a clock that was set back.
+#[must_use]
+pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observation]) -> Assessment {
+    let estimate = state.clock_offset_micros;
+    let settled = |offset_micros| Assessment { offset_micros, pending: None, confirmed: None };
+    let seen = summary.device_time.micros_since(summary.received_at);
+    if summary.stored_and_forwarded {
+        return Assessment { pending: state.clock_step, ..settled(offset_after(state, summary)) };
+    }
+    if is_dated_by_arrival(summary) {
+        return settled(estimate);
+    }
+    if seen >= estimate.saturating_sub(LIVE_DELAY_MICROS_MAX) {
+        return settled(offset_after(state, summary));
+    }
+    if is_clock_evident(state, summary, seen) {
+        return settled(seen);
+    }
+    let dated = corrected(summary.device_time, estimate);
+    let mut step = ClockStep {
+        offset_micros: seen,
+        since: summary.received_at,
+        earliest: dated,
+        latest: dated,
+        is_initial: state.clock_step.map_or(state.last_received_at.is_none(), |one| one.is_initial),
+    };
+    let drift = |step: &ClockStep| seen.saturating_sub(step.offset_micros).saturating_abs();
+    if let Some(open) = state.clock_step.filter(|open| drift(open) <= LIVE_DELAY_MICROS_MAX) {
+        let elapsed = summary.received_at.micros_since(open.since);
+        let needed =
+            if open.is_initial { INITIAL_CONFIRMATION_MICROS } else { STEP_CONFIRMATION_MICROS };
+        if elapsed >= needed && drift(&open) <= elapsed / STEP_DRIFT_DIVISOR {
+            return Assessment { confirmed: Some(open), ..settled(seen.max(open.offset_micros)) };
+        }
+        step = open;
+    }
+    for observation in observations {
+        let at = corrected(observation.effective_at, estimate);
+        (step.earliest, step.latest) = (step.earliest.min(at), step.latest.max(at));
+    }
+    Assessment { pending: Some(step), ..settled(estimate) }
+}
+
+/// Whether a batch that is behind the estimate cannot be a backlog.
+fn is_clock_evident(state: &State, summary: &SampleSummary, seen: i64) -> bool {
+    let dated = corrected(summary.device_time, state.clock_offset_micros);
+    let was_never_set = summary.received_at.micros_since(dated) > BACKLOG_MICROS_MAX
+        && measured_at(state, dated).is_none();
+    // The backlog of a fast clock passes through the right time too, but then a step is pending.
+    let was_set_right =
+        seen.saturating_abs() <= LIVE_DELAY_MICROS_MAX && state.clock_step.is_none();
+    let is_first_heartbeat = state.last_received_at.is_none() && summary.samples == 0;
+    was_never_set || was_set_right || is_first_heartbeat
+}
+
+/// Device clock minus hospital clock after a batch that is known not to be a backlog, microseconds.
 #[must_use]
 pub fn offset_after(state: &State, summary: &SampleSummary) -> i64 {
     let estimate = state.clock_offset_micros;

@@ -2,7 +2,7 @@
 //! gateways build them, `decide` judges them. No wire format here.
 
 use schema_types::clinical::{Observation, ResourceKey, ResourceMeta};
-use schema_types::device::{DeviceNotice, DeviceState, SampleSummary};
+use schema_types::device::{DeviceNotice, DeviceState, Reattribution, SampleSummary};
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,8 @@ pub enum Command {
     Associate {
         /// The patient; same tenant as the device.
         patient: EntityId,
-        /// Since when; not before the current or last association began or ended.
+        /// Since when; not before another patient's association began. Values measured since then
+        /// are moved to this patient.
         at: Timestamp,
     },
     /// Measure nobody from `at` on. Answered by [`Reply::Associated`].
@@ -56,6 +57,20 @@ pub enum Command {
     /// A question. Changes nothing, is audited, needs a purpose of use from
     /// [`actors_core::purpose::PURPOSES_OF_USE`].
     Read(Read),
+    /// [`DeviceNotice::Reattribute`] with one page of the values that it refers to, which the
+    /// runtime reads from the holder's journal. Answered by [`Reply::Done`].
+    Reattribute(Box<StoredValues>),
+}
+
+/// One page of the values that an entity stores for a device.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredValues {
+    /// The values that were requested.
+    pub scope: Reattribution,
+    /// The current version of each value on this page.
+    pub observations: Vec<Observation>,
+    /// The cursor of the next page; `None` after the last one.
+    pub next: Option<u64>,
 }
 
 /// A timer of this entity that fired.

@@ -2,17 +2,21 @@
 
 mod association;
 mod reads;
+mod reattribution;
+mod routing;
 mod samples;
 mod silence;
 
 use actors_core::resource::{self, WriteLimits};
-use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, Notice, Rejection};
+use actors_core::{
+    AuditNote, Context, Decision, Effect, IndexEntry, Notice, RecordForm, Rejection,
+};
 use schema_types::device::DeviceNotice;
 use schema_types::ids::EntityId;
 use schema_types::patient::PatientNotice;
 
 use crate::Device;
-use crate::command::{Command, Reply, ResourceWrite, Timer};
+use crate::command::{Command, Reply, ResourceWrite, StoredValues, Timer};
 use crate::event::Event;
 use crate::limits::{RESOURCES_MAX, WRITES_PER_COMMAND_MAX};
 use crate::state::State;
@@ -26,14 +30,23 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Device>, Rejection> {
+    decide_in_form(state, context, command, RecordForm::NEWEST)
+}
+
+pub(crate) fn decide_in_form(
+    state: &State,
+    context: &Context<'_>,
+    command: Command,
+    form: RecordForm,
+) -> Result<Decision<Device>, Rejection> {
     let mut decision = match command {
         Command::RecordSamples { summary, observations } => {
-            samples::decide_record_samples(state, context, summary, observations)
+            samples::decide_record_samples(state, context, (summary, observations), form)
         }
         Command::Associate { patient, at } => {
-            association::decide_associate(state, context, patient, at)
+            association::decide_associate(state, context, (patient, at), form)
         }
-        Command::Dissociate { at } => association::decide_dissociate(state, context, at),
+        Command::Dissociate { at } => association::decide_dissociate(state, context, at, form),
         Command::SetInterval { interval_micros } => {
             silence::decide_set_interval(state, context, interval_micros)
         }
@@ -41,7 +54,18 @@ pub fn decide(
             decide_store_resources(state, context, operation, writes)
         }
         Command::Notice(DeviceNotice::SamplesSeen { patient: _, summary }) => {
-            samples::decide_samples_seen(state, context, summary)
+            samples::decide_samples_seen(state, context, summary, form)
+        }
+        Command::Notice(DeviceNotice::AssociationEnded { patient, since, at }) => {
+            Ok(association::decide_ended(state, context, (&patient, since), at))
+        }
+        // Without a journal to read from there is nothing to move.
+        Command::Notice(DeviceNotice::Reattribute(scope)) => {
+            let values = StoredValues { scope, observations: Vec::new(), next: None };
+            Ok(reattribution::decide_reattribute(state, context, values))
+        }
+        Command::Reattribute(values) => {
+            Ok(reattribution::decide_reattribute(state, context, *values))
         }
         Command::Timer(Timer::Silence { due }) => {
             Ok(silence::decide_silence_due(state, context, due))

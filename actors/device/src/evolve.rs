@@ -27,6 +27,12 @@ pub fn evolve(state: &mut State, event: &Event) {
         Event::ResourceStored { meta } => {
             state.resources.insert(meta.key.clone(), meta.clone());
         }
+        Event::AssociationsCorrected { association, past_associations } => {
+            state.association.clone_from(association);
+            state.past_associations.clone_from(past_associations);
+        }
+        Event::ClockStepNoted { step } => state.clock_step = *step,
+        Event::ValuesReattributed { .. } => {}
     }
     debug_assert_eq!(validate(state), Ok(()));
 }

@@ -13,7 +13,7 @@ pub mod limits;
 pub mod live;
 pub mod state;
 
-use actors_core::{Context, Decision, DecodeError, Entity, Notice, Rejection};
+use actors_core::{Context, Decision, DecodeError, Entity, Notice, RecordForm, Rejection};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::Timestamp;
 use schema_wire::device as wire;
@@ -43,6 +43,15 @@ impl Entity for Device {
         command: Command,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide(state, context, command)
+    }
+
+    fn decide_in_form(
+        state: &State,
+        context: &Context<'_>,
+        command: Command,
+        form: RecordForm,
+    ) -> Result<Decision<Self>, Rejection> {
+        decide::decide_in_form(state, context, command, form)
     }
 
     fn evolve(state: &mut State, event: &Event) {

@@ -1,7 +1,7 @@
 //! Limits of one device (LIM-1). Past a limit a command is refused with `EntityLimit`, except
 //! where a limit says that it forgets.
 
-use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE};
+use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 
 /// Open gaps remembered; past it the oldest gap is forgotten, and a batch that fills it later
 /// counts as a repeat. Its observations are forwarded all the same.
@@ -26,9 +26,27 @@ pub const INTERVAL_MICROS_MAX: i64 = 7 * MICROS_PER_DAY;
 /// A device is silent when this many intervals pass without a batch.
 pub const SILENCE_INTERVALS: i64 = 3;
 
-/// A live batch that puts the clock offset lower than the estimate by more than this shows a clock
-/// that was set, not a delay; microseconds.
+/// The largest difference between the clocks of two nodes that is tolerated, microseconds.
 pub const CLOCK_STEP_MICROS: i64 = 5 * MICROS_PER_MINUTE;
+
+/// The longest delay of a live batch that is attributed to the network, microseconds. A batch that
+/// is further behind the estimated clock is a backlog, or shows a clock that was set back.
+pub const LIVE_DELAY_MICROS_MAX: i64 = 5 * MICROS_PER_SECOND;
+
+/// How long batches must stay behind by the same amount to confirm that the clock was set back,
+/// microseconds.
+pub const STEP_CONFIRMATION_MICROS: i64 = MICROS_PER_MINUTE;
+
+/// The same for the first batches of a device, which contradict no estimate.
+pub const INITIAL_CONFIRMATION_MICROS: i64 = MICROS_PER_SECOND;
+
+/// A lag counts as constant if it changes by at most one part in this many of the time that passes.
+/// A backlog catches up faster.
+pub const STEP_DRIFT_DIVISOR: i64 = 4;
+
+/// The age above which a timestamp outside all associations shows a clock that was never set, not
+/// a backlog; microseconds.
+pub const BACKLOG_MICROS_MAX: i64 = 30 * MICROS_PER_DAY;
 
 /// How long after its samples were taken a live batch may come again; microseconds.
 pub const REPEAT_MICROS_MAX: i64 = 60 * MICROS_PER_MINUTE;

@@ -30,6 +30,18 @@ pub fn association_floor(state: &State) -> Timestamp {
     }
 }
 
+/// Whether a delayed value without a timestamp has a certain owner: the association did not change
+/// since `not_before`, the earliest time at which it can have been measured. Without such a bound,
+/// the device must never have had another patient (DEV-10).
+#[must_use]
+pub fn is_owner_certain(state: &State, not_before: Option<Timestamp>) -> bool {
+    let current = state.association.as_ref().map(|(patient, _)| patient);
+    match not_before {
+        Some(not_before) => association_floor(state) <= not_before,
+        None => state.past_associations.iter().all(|(patient, _, _)| Some(patient) == current),
+    }
+}
+
 /// When the device counts as silent, if nothing arrives after `received_at`; `None` when no
 /// interval is known.
 #[must_use]

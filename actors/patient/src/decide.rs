@@ -7,6 +7,7 @@ mod answers;
 mod apart;
 mod critical;
 mod devices;
+mod discharge;
 mod draft;
 mod erase;
 mod flagged;
@@ -88,6 +89,7 @@ pub(crate) fn decide_in_form(
     match decide_in(&mut draft, command) {
         Ok(Answer::Changed(reply)) => {
             monitoring::settle(&mut draft);
+            devices::settle(&mut draft);
             let (events, effects, changes) = draft.finish();
             let reply = match reply {
                 ChangedReply::Done => Reply::Done(changes),

@@ -20,6 +20,12 @@ pub const WRITES_MAX: usize = 10_000;
 pub const RESOURCES_MAX: usize = 100_000;
 /// Devices that measure one patient at the same time.
 pub const DEVICES_MAX: usize = 64;
+/// How long before a hospital stay a device may have been associated and still end with it,
+/// microseconds. One that the patient had for longer is a home device.
+pub const DEVICE_BEFORE_STAY_MICROS_MAX: i64 = MICROS_PER_DAY;
+/// The longest gap between two stays that continue each other, such as an emergency visit and the
+/// admission that follows; microseconds.
+pub const STAY_GAP_MICROS_MAX: i64 = MICROS_PER_HOUR;
 /// Records retired into one patient.
 pub const LINKS_MAX: usize = 32;
 /// Open alerts: every model, every device, and every measure as critical, missing and beyond a

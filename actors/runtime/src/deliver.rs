@@ -1,4 +1,5 @@
 //! What follows from commits by itself: messages between entities, and timers that are due.
 
+mod device_values;
 pub(crate) mod outbox;
 pub(crate) mod timers;

@@ -43,6 +43,12 @@ pub const ORDER_LINE_MAX: usize = 1_024;
 pub const ORDER_TABLES: usize = 64;
 /// Lanes of the outbox dispatcher; messages of one sender share a lane and keep their order.
 pub const OUTBOX_LANES: usize = 64;
+/// Journal rows that one step of a reattribution of device values reads.
+pub const REATTRIBUTION_ROWS_MAX: usize = 256;
+/// Values after which such a step reads no further row.
+pub const REATTRIBUTION_VALUES_MAX: usize = 512;
+/// Bytes of journal rows after which such a step reads no further row.
+pub const REATTRIBUTION_BYTES_MAX: usize = 1 << 20;
 /// Timers fired per shard and turn.
 pub const TIMERS_PER_TURN_MAX: usize = 256;
 /// How often a node whose store is full looks whether there is room again, in milliseconds.

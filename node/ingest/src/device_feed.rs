@@ -2,6 +2,7 @@
 //! on to whoever it measured then. A device has a rate, so that one that runs wild leaves room for
 //! the others.
 
+mod attribution;
 mod file;
 mod rates;
 mod strip;
@@ -11,7 +12,8 @@ use actors_device::Device;
 use actors_device::command::{BatchOrder, Command, Recorded, Reply};
 use actors_runtime::{Attachments, Outcome, Urgency};
 use bytes::Bytes;
-use schema_fhir::{ExtractContext, Resource, extract};
+use schema_drafts::{Format, LeftOut};
+use schema_fhir::{ExtractContext, FhirError, Resource, extract};
 use schema_types::clinical::{Observation, ObservationValue, Provenance};
 use schema_types::device::SampleSummary;
 use schema_types::error_code::ErrorCode;
@@ -21,8 +23,11 @@ use schema_wearable::messages::DeviceMessage;
 use serde_json::Value;
 
 use crate::error::ApiError;
+use crate::foreign::{self, ForeignFile};
 use crate::gateway::{Caller, Gateway, Origin};
 
+pub use attribution::Delay;
+pub(crate) use attribution::{NamedPatient, check_patients, is_associated};
 pub(crate) use file::take_file;
 pub(crate) use rates::DeviceRates;
 pub(crate) use strip::{COLUMNS, DrawnPart, draw};
@@ -59,16 +64,43 @@ pub async fn take(
     source: &SourceId,
     (message, raw, came): (&DeviceMessage, Bytes, Came),
 ) -> Result<TakenMessage, ApiError> {
+    gateway.registry.device_rates.admit(gateway, &gateway.device(&message.device))?;
+    let delay = if came.is_late { Delay::Unknown } else { Delay::None };
+    let received = Received { digest: MessageDigest::of(&raw), raw, at: came.at, delay };
+    take_batch(gateway, caller, source, (message, &received)).await
+}
+
+/// A message as it was received.
+#[derive(Debug, Clone)]
+pub struct Received {
+    /// Its bytes, which are archived; empty if they were archived with an earlier batch.
+    pub raw: Bytes,
+    /// The digest of its bytes.
+    pub digest: MessageDigest,
+    /// When it reached the node.
+    pub at: Timestamp,
+    /// Whether it waited on its way.
+    pub delay: Delay,
+}
+
+/// Stores one batch of a message. The device's rate limit is the caller's to apply.
+///
+/// # Errors
+/// `MED-DEV-002` when the values cannot be attributed; otherwise as [`take`].
+pub async fn take_batch(
+    gateway: &Gateway,
+    caller: &Caller,
+    source: &SourceId,
+    (message, received): (&DeviceMessage, &Received),
+) -> Result<TakenMessage, ApiError> {
     let device = gateway.device(&message.device);
-    gateway.registry.device_rates.admit(gateway, &device)?;
-    let received_at = came.at;
-    let digest = MessageDigest::of(&raw);
+    let (received_at, digest) = (received.at, received.digest);
     let summary = SampleSummary {
         samples: u32::try_from(message.observations.len()).unwrap_or(u32::MAX),
         sequence: message.sequence,
         device_time: message.device_time.unwrap_or(received_at),
         received_at,
-        stored_and_forwarded: came.is_late,
+        stored_and_forwarded: received.delay != Delay::None || message.is_buffered,
         battery_percent: message.battery_percent,
         provenance: Provenance {
             source: source.clone(),
@@ -80,11 +112,24 @@ pub async fn take(
     let is_named = message.device_time.is_some() || message.sequence.is_some();
     let list: Vec<Value> =
         message.observations.iter().map(|observation| observation.expose().clone()).collect();
-    let observations = observations(gateway, &device, (&list, is_named), &summary)?;
+    let batch = (&list[..], is_named, message.part);
+    let (observations, _) = observations(gateway, &device, batch, &summary)?;
+    if message.device_time.is_none() && received.delay != Delay::None {
+        let stored = (&device, digest, is_named);
+        if Box::pin(attribution::is_undated_repeat(gateway, stored, received.delay)).await? {
+            return Ok(TakenMessage { is_repeat: true, observations: Vec::new(), recorded: None });
+        }
+    }
+    if let Some(name) = &message.patient {
+        let times = observations.iter().map(|one| one.effective_at).collect();
+        let named = [(NamedPatient::Name(name.clone()), times)];
+        Box::pin(check_patients(gateway, &device, &summary, &named)).await?;
+    }
     let curves = curves(&observations);
     let ids = observations.iter().map(|one| one.id.as_str().to_owned()).collect();
     let name = if is_named {
-        MessageDigest::of(&[device.key().as_bytes(), &digest.0].concat()).to_hex()
+        let name = MessageDigest::of(&[device.key().as_bytes(), &digest.0].concat()).to_hex();
+        name + &part_suffix(message.part)
     } else {
         gateway.fresh_id()
     };
@@ -96,7 +141,8 @@ pub async fn take(
     };
     let command = Command::RecordSamples { summary, observations };
     let envelope = gateway.envelope(caller, &origin, device, command);
-    let (archive, urgency) = (Some(raw), Urgency::Bulk);
+    let archive = Some(received.raw.clone()).filter(|raw| !raw.is_empty());
+    let urgency = Urgency::Bulk;
     let attachments = Attachments { once: is_named, archive, urgency, ..Attachments::default() };
     let outcome = gateway.runtime.submit::<Device>(envelope, attachments).await?;
     gateway.registry.waveforms.note(&curves);
@@ -109,6 +155,28 @@ pub async fn take(
     Ok(TakenMessage { is_repeat: was_done || repeats, observations: ids, recorded })
 }
 
+/// Distinguishes the names of the batches of one message.
+fn part_suffix(part: usize) -> String {
+    if part == 0 { String::new() } else { format!(".{part}") }
+}
+
+/// Quarantines a recorded message, so that a replay reads it as a file of device messages.
+///
+/// # Errors
+/// When the store does not accept it; the message must not be acknowledged then.
+pub async fn quarantine(
+    gateway: &Gateway,
+    caller: &Caller,
+    (source, recorded): (&SourceId, Bytes),
+    reason: &LeftOut,
+) -> Result<(), ApiError> {
+    let (format, source) = (Format::DeviceMessages, source.clone());
+    let file = ForeignFile { format, source, bytes: recorded, patient: None };
+    let error = FhirError::new(reason.code, &reason.place, reason.reason.clone()).into();
+    let error = foreign::keep(gateway, caller, &file, (&file.bytes, error)).await;
+    if error.quarantine.is_some() { Ok(()) } else { Err(error) }
+}
+
 /// The curves among observations, which are shown as a strip once they are taken.
 pub(crate) fn curves<'a>(
     observations: impl IntoIterator<Item = &'a Observation>,
@@ -118,16 +186,16 @@ pub(crate) fn curves<'a>(
 }
 
 /// The FHIR Observations of a batch. Their ids are ours: unique per device, the same for a repeat;
-/// a batch that is not named is no repeat of another.
+/// a batch that is not named is no repeat of another. Also returns the patients that they name.
 ///
 /// # Errors
 /// What is wrong with one of them, with its place.
 pub(crate) fn observations(
     gateway: &Gateway,
     device: &EntityId,
-    (list, is_named): (&[Value], bool),
+    (list, is_named, part): (&[Value], bool, usize),
     summary: &SampleSummary,
-) -> Result<Vec<Observation>, ApiError> {
+) -> Result<(Vec<Observation>, Vec<attribution::Claim>), ApiError> {
     let taken_at = summary.device_time;
     // A device that starts again may give the same number and time to another batch.
     let content = &summary.provenance.message.to_hex()[..16];
@@ -136,13 +204,14 @@ pub(crate) fn observations(
         None if is_named => format!("m{content}"),
         None => format!("m{content}-{}", summary.received_at.unix_micros()),
     };
+    let batch = batch + &part_suffix(part);
     let context = ExtractContext {
         tenant: gateway.tenant.clone(),
         source: summary.provenance.source.clone(),
         message: summary.provenance.message,
         received_at: taken_at,
     };
-    let mut found = Vec::new();
+    let (mut found, mut named) = (Vec::new(), Vec::new());
     for (index, value) in list.iter().enumerate() {
         let place = format!("observations[{index}]");
         let mut resource = Resource::from_value(value.clone()).map_err(ApiError::from)?;
@@ -156,12 +225,14 @@ pub(crate) fn observations(
         if !problems.is_empty() {
             return Err(problems.into());
         }
-        for mut observation in extract(&resource, &context).observations {
+        let facts = extract(&resource, &context);
+        attribution::note_subject(&mut named, &facts);
+        for mut observation in facts.observations {
             let position = format!("{place}.{}", observation.provenance.position);
             observation.provenance.position = position;
             observation.device = Some(device.clone());
             found.push(observation);
         }
     }
-    Ok(found)
+    Ok((found, named))
 }

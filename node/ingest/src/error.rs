@@ -113,6 +113,7 @@ impl ApiError {
                 | ErrorCode::PatientAmbiguous
                 | ErrorCode::EntityLimit
                 | ErrorCode::DeviceUnknown
+                | ErrorCode::DeviceValueUnattributed
                 | ErrorCode::CommandIdReused
                 | ErrorCode::BadRequest
                 | ErrorCode::FileFormat

@@ -18,6 +18,7 @@ pub(crate) mod claim;
 mod conditional;
 mod conditional_write;
 pub(crate) mod derived;
+mod device_values;
 mod document;
 pub(crate) mod everything;
 pub(crate) mod exchange;

@@ -36,7 +36,7 @@ pub(crate) use answers::x12_answers;
 pub(crate) use images::{Keeper, images_follow_patient};
 pub use images::{KeepsImages, images_follow};
 pub(crate) use known::STATED_AT;
-pub(crate) use take::{PATH, rehearse, replay};
+pub(crate) use take::{PATH, keep, rehearse, replay};
 pub use take::{take, take_parts};
 
 /// Bytes as they came.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::clinical::{Provenance, ResourceKey, ResourceMeta};
-use crate::ids::EntityId;
+use crate::ids::{EntityId, ObservationId};
 use crate::time::Timestamp;
 
 /// What a batch of samples tells about the device itself.
@@ -25,6 +25,49 @@ pub struct SampleSummary {
     pub battery_percent: Option<u8>,
     /// Where it came from.
     pub provenance: Provenance,
+}
+
+/// Live batches with timestamps behind the estimated device clock. They are either a backlog or
+/// the first batches after the clock was set back; later batches decide (DEV-3).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockStep {
+    /// The clock offset if the clock was set back, microseconds.
+    pub offset_micros: i64,
+    /// Arrival of the first of these batches.
+    pub since: Timestamp,
+    /// The earliest time assigned to one of their observations.
+    pub earliest: Timestamp,
+    /// The latest time assigned to one of their observations.
+    pub latest: Timestamp,
+    /// Whether the device sent nothing before, so that there is no estimate to contradict.
+    pub is_initial: bool,
+}
+
+/// Stored values of a device whose attribution has to be decided again (DEV-8).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reattribution {
+    /// The entity that stores them: a patient, or the device itself for unattributed values.
+    pub holder: EntityId,
+    /// Start of the measurement period, inclusive.
+    pub from: Timestamp,
+    /// End of the measurement period, exclusive.
+    pub to: Timestamp,
+    /// Values that the holder recorded before this time are not affected.
+    pub recorded_since: Timestamp,
+    /// Correction of their times, microseconds; 0 unless the device clock was set back.
+    pub shift_micros: i64,
+    /// Cursor: only journal rows of the holder before this sequence remain to be read.
+    pub before_sequence: u64,
+}
+
+/// The id of an observation after it was moved to `holder`. A moved value is a new resource, so
+/// that each id has one owner and its versions only increase.
+#[must_use]
+pub fn moved_observation_id(id: &ObservationId, holder: &EntityId) -> ObservationId {
+    const PREFIX: &str = "moved-";
+    let moved_before = id.as_str().strip_prefix(PREFIX).and_then(|rest| rest.split_once('-'));
+    let original = moved_before.map_or(id.as_str(), |(_, original)| original);
+    ObservationId::new(format!("{PREFIX}{:012x}-{original}", holder.hash() >> 16))
 }
 
 /// What happened to a device.
@@ -80,6 +123,25 @@ pub enum DeviceEvent {
         /// What is known of it.
         meta: ResourceMeta,
     },
+    /// An association was backdated, or one that had ended was shortened.
+    AssociationsCorrected {
+        /// Replaces [`DeviceState::association`].
+        association: Option<(EntityId, Timestamp)>,
+        /// Replaces [`DeviceState::past_associations`].
+        past_associations: Vec<(EntityId, Timestamp, Timestamp)>,
+    },
+    /// A possible step of the device clock was detected, extended or resolved.
+    ClockStepNoted {
+        /// Replaces [`DeviceState::clock_step`].
+        step: Option<ClockStep>,
+    },
+    /// Stored values were checked against the corrected associations or clock.
+    ValuesReattributed {
+        /// The entity that stored them.
+        holder: EntityId,
+        /// How many of them were moved or dated again.
+        count: u32,
+    },
 }
 
 /// The live state of a device: the fold of its events (DET-1).
@@ -111,6 +173,9 @@ pub struct DeviceState {
     pub battery_percent: Option<u8>,
     /// Current versions of stored FHIR resources.
     pub resources: BTreeMap<ResourceKey, ResourceMeta>,
+    /// A possible step of the device clock that is not confirmed yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_step: Option<ClockStep>,
 }
 
 /// What other entities tell a device, by outbox.
@@ -123,4 +188,16 @@ pub enum DeviceNotice {
         /// What they tell about the device.
         summary: SampleSummary,
     },
+    /// The patient was discharged or died (DEV-9).
+    AssociationEnded {
+        /// The patient.
+        patient: EntityId,
+        /// The start of the association that ends.
+        since: Timestamp,
+        /// The time of the discharge or death.
+        at: Timestamp,
+    },
+    /// From the device to itself. It follows all values that the device sent before (ORD-1), so
+    /// the holder has stored them when it is delivered.
+    Reattribute(Reattribution),
 }

@@ -22,7 +22,11 @@ pub(crate) const EXPORT_PART_BYTES: usize = 2 << 20;
 pub(crate) const EXPORT_PART_BYTES_MAX: usize = 16 << 20;
 /// Columns of a table.
 pub(crate) const COLUMNS_MAX: usize = 512;
-/// Measurements of one message.
+/// Levels of readings within readings in one message.
+pub(crate) const READING_DEPTH_MAX: usize = 4;
+/// Observations of the readings that are stored together.
+pub(crate) const BATCH_OBSERVATIONS_MAX: usize = 256;
+/// Measurements of one reading.
 pub(crate) const MEASUREMENTS_MAX: usize = 256;
 /// Rows of a Fitbit table of days that are converted at once.
 pub(crate) const DAY_ROWS_MAX: usize = 200;

@@ -1,36 +1,37 @@
 //! JSON messages of device gateways, as they come over MQTT or lie in a file. A message names a
-//! device, never a patient: whom it measures is known to the node.
+//! device, whose association decides the patient. It may contain several readings.
 //!
 //! Members have the names that gateways commonly give them (`hr`, `spo2`, `nibp`, ...). A sensor
 //! that is off says so in its own way (`null`, `--`, -1, 65535): that is no measurement.
 
 mod measurement;
 mod names;
+mod readings;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
 use schema_drafts::{Draft, DraftName, LeftOut, Part, Reading, Refusal, identifier, link};
-use schema_types::Decimal;
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
+use self::readings::{Header, Readings};
 use crate::json::Values;
 use crate::left::{Left, Problem};
-use crate::limits::{MEASUREMENTS_MAX, PART_DRAFTS_MAX};
+use crate::limits::{BATCH_OBSERVATIONS_MAX, PART_DRAFTS_MAX};
 use crate::person::user_system;
 use crate::text::decoded;
 
-/// What a message says.
+/// A message, or a batch of its readings that are stored together.
 #[derive(Debug, Clone)]
 pub struct DeviceMessage {
     /// Which device sent it.
     pub device: String,
     /// The device's own number of the message.
     pub sequence: Option<u64>,
-    /// When it was measured, by the device's clock. `None`: the device does not say.
+    /// When its latest reading was measured, by the device's clock. `None`: the device does not say.
     pub device_time: Option<Timestamp>,
     /// Charge of its battery.
     pub battery_percent: Option<u8>,
@@ -38,112 +39,111 @@ pub struct DeviceMessage {
     pub observations: Vec<Phi<Value>>,
     /// What of it could not be read.
     pub left: Vec<LeftOut>,
+    /// The patient that the device names, by record number or id.
+    pub patient: Option<Phi<String>>,
+    /// The position of this batch among those of its message, from 0.
+    pub part: usize,
+    /// Whether the message has a later reading of the device. Then this one waited for it, and its
+    /// time shows nothing of the device clock.
+    pub is_buffered: bool,
 }
 
-/// Reads a message. `device` is the one that its topic names: it counts where the message names
-/// none.
+impl DeviceMessage {
+    /// The first part that could not be read. A sensor that was off is not one.
+    #[must_use]
+    pub fn first_unread(&self) -> Option<&LeftOut> {
+        self.left.iter().find(|left| left.reason != measurement::SENSOR_OFF)
+    }
+
+    /// Whether the next reading can be stored together with these.
+    fn accepts(&self, next: &Self) -> bool {
+        (&self.device, self.sequence, &self.patient) == (&next.device, next.sequence, &next.patient)
+            && self.device_time.is_some() == next.device_time.is_some()
+            && self.observations.len() + next.observations.len() <= BATCH_OBSERVATIONS_MAX
+    }
+}
+
+/// Reads a message that is a single batch; see [`batches`].
+///
+/// # Errors
+/// Why nothing of it can be used, or that it has several batches.
+pub fn message(payload: &[u8], device: Option<&str>) -> Result<DeviceMessage, Refusal> {
+    let only = <[DeviceMessage; 1]>::try_from(batches(payload, device)?);
+    let several = |_| Refusal::new(ErrorCode::FileKind, "", "the message has several batches");
+    only.map(|[only]| only).map_err(several)
+}
+
+/// Reads all readings of a message, as one or more batches. `device` is the one that its topic
+/// names: it applies where the message names none.
 ///
 /// # Errors
 /// Why nothing of it can be used.
-pub fn message(payload: &[u8], device: Option<&str>) -> Result<DeviceMessage, Refusal> {
-    let text = decoded(payload);
-    let Some((_, value, _)) = Values::new(&text).next() else {
-        return Err(Refusal::new(ErrorCode::FileMissing, "", "the message is empty"));
-    };
-    value.and_then(|value| of_value(&value, device)).map_err(|problem| {
+pub fn batches(payload: &[u8], device: Option<&str>) -> Result<Vec<DeviceMessage>, Refusal> {
+    of_text(&decoded(payload), device).map_err(|problem| {
         let Problem { code, place, reason } = problem;
         Refusal { place, code, reason }
     })
 }
 
-fn of_value(value: &Value, device: Option<&str>) -> Result<DeviceMessage, Problem> {
-    let members =
-        value.as_object().ok_or_else(|| Problem::kind("", "is no message of a device"))?;
-    let named = names::first(members, &names::DEVICES).map(plain_text);
-    let named = named.filter(|name| !name.is_empty()).or_else(|| device.map(str::to_owned));
-    let device = named.ok_or_else(|| Problem::missing("device", "no device is named"))?;
-    let sequence = names::first(members, &names::SEQUENCES)
-        .and_then(|number| number.as_u64().or_else(|| number.as_str()?.trim().parse().ok()));
-    let mut left = Vec::new();
-    let device_time = match names::first(members, &names::TIMES) {
-        None | Some(Value::Null) => None,
-        Some(time) => {
-            let time = timestamp(time);
-            Some(time.ok_or_else(|| Problem::value("time", "is no time"))?)
+fn of_text(text: &str, device: Option<&str>) -> Result<Vec<DeviceMessage>, Problem> {
+    let outer = Header { device: device.map(str::to_owned), ..Header::default() };
+    let mut readings = Readings::default();
+    for (_, value, _) in Values::new(text) {
+        match value {
+            Ok(value) => readings.add_message(&value, &outer),
+            Err(problem) => readings.problems.push(problem),
         }
-    };
-    let battery = names::first(members, &names::BATTERIES).and_then(Value::as_f64);
-    let battery_percent = battery.filter(|percent| (0.0..=100.0).contains(percent));
-    let battery_percent = battery_percent.and_then(|percent| format!("{percent:.0}").parse().ok());
-    let at = device_time.and_then(|time| DateTime::from_timestamp_micros(time.unix_micros()));
-    let at = at.map(|at| crate::observation::instant(at.fixed_offset()));
-    let values = values(members)?;
-    let found = measurement::observations(&values, at.as_deref());
-    left.extend(found.problems.into_iter().map(|problem| problem.within("")));
-    if found.observations.is_empty() {
-        let nothing = || Problem::missing("", "the message has no measurement");
-        let first = left.into_iter().next();
-        return Err(first.map_or_else(nothing, |LeftOut { place, code, reason }| Problem {
-            code,
-            place,
-            reason,
-        }));
     }
-    let observations = found.observations.into_iter().map(Phi::new).collect();
-    Ok(DeviceMessage { device, sequence, device_time, battery_percent, observations, left })
-}
-
-fn plain_text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_owned())
-}
-
-/// The measurements: in an object or a list of their own, or beside what describes the message.
-fn values(message: &Map<String, Value>) -> Result<Map<String, Value>, Problem> {
-    let values = match names::first(message, &names::VALUES) {
-        Some(Value::Object(values)) => values.clone(),
-        Some(Value::Array(list)) => {
-            let mut values = Map::new();
-            for one in list {
-                let Some(one) = one.as_object() else { continue };
-                let (Some(name), Some(value)) =
-                    (names::first(one, &names::KINDS), names::first(one, &["value", "val"]))
-                else {
-                    continue;
-                };
-                values.insert(plain_text(name), value.clone());
+    let Readings { found, mut problems } = readings;
+    let mut batches: Vec<DeviceMessage> = Vec::new();
+    for (header, values) in found {
+        let Some(device) = header.device else {
+            problems.push(Problem::missing("device", "no device is named"));
+            continue;
+        };
+        let at = header.time.and_then(|time| DateTime::from_timestamp_micros(time.unix_micros()));
+        let at = at.map(|at| crate::observation::instant(at.fixed_offset()));
+        let found = measurement::observations(&values, at.as_deref());
+        problems.extend(found.problems);
+        let next = DeviceMessage {
+            device,
+            sequence: header.sequence,
+            device_time: header.time,
+            battery_percent: header.battery_percent,
+            observations: found.observations.into_iter().map(Phi::new).collect(),
+            left: Vec::new(),
+            patient: header.patient.map(Phi::new),
+            part: batches.len(),
+            is_buffered: false,
+        };
+        match batches.last_mut() {
+            _ if next.observations.is_empty() => {}
+            Some(last) if last.accepts(&next) => {
+                last.device_time = last.device_time.max(next.device_time);
+                last.battery_percent = next.battery_percent.or(last.battery_percent);
+                last.observations.extend(next.observations);
             }
-            values
+            Some(_) | None => batches.push(next),
         }
-        _ => {
-            let describes = |name: &str| names::describes_message(name);
-            let measured = message.iter().filter(|(name, _)| !describes(name));
-            measured.map(|(name, value)| (name.clone(), value.clone())).collect()
-        }
-    };
-    if values.len() > MEASUREMENTS_MAX {
-        let reason = format!("has more than {MEASUREMENTS_MAX} measurements");
-        return Err(Problem { code: ErrorCode::FileTooLarge, place: String::new(), reason });
     }
-    Ok(values)
+    mark_buffered(&mut batches);
+    let Some(first) = batches.first_mut() else {
+        let nothing = || Problem::missing("", "the message has no measurement");
+        return Err(problems.into_iter().next().unwrap_or_else(nothing));
+    };
+    first.left = problems.into_iter().map(|problem| problem.within("")).collect();
+    Ok(batches)
 }
 
-/// Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by their size, or a
-/// time with a zone.
-fn timestamp(time: &Value) -> Option<Timestamp> {
-    let text = plain_text(time);
-    if let Ok(at) = DateTime::parse_from_rfc3339(&text) {
-        return Some(Timestamp::from_unix_micros(at.timestamp_micros()));
+fn mark_buffered(batches: &mut [DeviceMessage]) {
+    let mut latest = BTreeMap::<String, Option<Timestamp>>::new();
+    for batch in batches.iter() {
+        let time = latest.entry(batch.device.clone()).or_default();
+        *time = batch.device_time.max(*time);
     }
-    let number: Decimal = text.parse().or_else(|_| Decimal::from_scientific(&text)).ok()?;
-    let micros = match number {
-        number if number < Decimal::from(100_000_000) => return None,
-        number if number < Decimal::from(100_000_000_000_i64) => Decimal::from(1_000_000),
-        number if number < Decimal::from(100_000_000_000_000_i64) => Decimal::from(1_000),
-        number if number < Decimal::from(100_000_000_000_000_000_i64) => Decimal::ONE,
-        _ => Decimal::new(1, 3),
-    };
-    let micros = number.checked_mul(micros)?.round();
-    Some(Timestamp::from_unix_micros(i64::try_from(micros).ok()?))
+    for batch in batches.iter_mut().filter(|batch| batch.device_time.is_some()) {
+        batch.is_buffered = latest.get(&batch.device).is_some_and(|at| *at > batch.device_time);
+    }
 }
 
 /// A message of a file.
@@ -151,7 +151,7 @@ fn timestamp(time: &Value) -> Option<Timestamp> {
 pub struct RecordedMessage {
     /// Where it stands.
     pub place: String,
-    /// Its own bytes.
+    /// Its own bytes; only the first batch of a message has them.
     pub text: Phi<Vec<u8>>,
     /// What it says, or why it cannot be used.
     pub message: Result<DeviceMessage, LeftOut>,
@@ -166,41 +166,60 @@ pub fn record(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec<u8> {
     schema_drafts::json_without_gaps(recorded).to_string().into_bytes()
 }
 
-/// A message of a file: alone, or as a recorder wrote it, with its topic.
-fn recorded(value: &Value) -> Result<DeviceMessage, Problem> {
-    let payload = value.get("payload").filter(|_| value.get("topic").is_some());
-    let device = value.get("device").and_then(Value::as_str).filter(|_| payload.is_some());
-    match payload {
-        None => of_value(value, None),
-        Some(Value::String(text)) => match Values::new(text).next() {
-            Some((_, value, _)) => of_value(&value?, device),
-            None => Err(Problem::missing("payload", "is empty")),
-        },
-        Some(payload) => of_value(payload, device),
+/// The same with the payload verbatim, so that its readings get the ids that they got when the
+/// message was received.
+#[must_use]
+pub fn record_verbatim(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec<u8> {
+    let recorded = json!({ "topic": topic, "device": device, "text": decoded(payload) });
+    schema_drafts::json_without_gaps(recorded).to_string().into_bytes()
+}
+
+/// The bytes that name a message of a file, its text, and the device of its topic. It stands alone,
+/// or as a recorder wrote it.
+fn unwrapped<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Option<&'a str>) {
+    let is_recorded = value.get("topic").is_some();
+    let device = value.get("device").and_then(Value::as_str);
+    match (value.get("payload"), value.get("text").and_then(Value::as_str)) {
+        (Some(payload), _) if is_recorded => {
+            (payload.to_string(), payload.as_str().map(str::to_owned), device)
+        }
+        (Some(payload), _) => (payload.to_string(), Some(text.to_owned()), None),
+        (None, Some(verbatim)) if is_recorded => (verbatim.to_owned(), None, device),
+        (None, _) => (text.to_owned(), None, None),
     }
 }
 
-/// The messages of a file with their places; exact repeats come once.
+/// The batches of the messages of a file with their places; exact repeats come once.
 #[must_use]
 pub fn messages(bytes: &[u8]) -> Vec<RecordedMessage> {
     let text = decoded(bytes);
     let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
     for (place, value, text) in Values::new(&text) {
-        let payload = value.as_ref().ok().and_then(|value| value.get("payload"));
-        let own = payload.map_or_else(|| text.to_owned(), ToString::to_string);
-        if !seen.insert(own.clone()) {
+        let (own, content, device) = match &value {
+            Ok(value) => unwrapped(value, text),
+            Err(_) => (text.to_owned(), None, None),
+        };
+        // The same payload under the topics of two devices is two messages.
+        if !seen.insert((device.map(str::to_owned), content.clone(), own.clone())) {
             continue;
         }
-        let message = value.and_then(|value| recorded(&value));
-        let message = message.map_err(|problem| problem.within(&place));
-        found.push(RecordedMessage { place, text: Phi::new(own.into_bytes()), message });
+        let read = of_text(content.as_deref().unwrap_or(&own), device);
+        let batches = match value.and(read) {
+            Ok(batches) => batches.into_iter().map(Ok).collect(),
+            Err(problem) => vec![Err(problem.within(&place))],
+        };
+        let mut own = own.into_bytes();
+        for message in batches {
+            let text = Phi::new(std::mem::take(&mut own));
+            found.push(RecordedMessage { place: place.clone(), text, message });
+        }
     }
     found
 }
 
 /// The messages of a file as parts, one for each device, or several.
 pub(crate) fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
-    let mut by_device = std::collections::BTreeMap::<String, Vec<Draft>>::new();
+    let mut by_device = BTreeMap::<String, Vec<Draft>>::new();
     let mut left = Left::default();
     for RecordedMessage { place, message, .. } in messages(bytes) {
         let message = match message {

@@ -55,7 +55,33 @@ struct DeviceEvent {
     spokeAgain @6 :Instant;  # it speaks again
     intervalSet @7 :IntervalSet;  # the expected interval was set
     resourceStored @8 :Common.ResourceMeta;  # a version of a resource was stored
+    associationsCorrected @9 :Associations;  # an association was backdated or shortened
+    clockStepNoted @10 :ClockStepNoted;  # a possible step of the clock changed
+    valuesReattributed @11 :ValuesReattributed;  # stored values were attributed again
   }
+}
+
+struct Associations {
+  association @0 :PatientChange;  # the current one; null: none
+  pastAssociations @1 :List(PastAssociation);  # oldest first
+}
+
+# Live batches with timestamps behind the estimated device clock.
+struct ClockStep {
+  offsetMicros @0 :Int64;  # the clock offset if the clock was set back
+  sinceUnixMicros @1 :Int64;  # arrival of the first of them
+  earliestUnixMicros @2 :Int64;  # earliest time assigned to their observations
+  latestUnixMicros @3 :Int64;  # latest time assigned to their observations
+  isInitial @4 :Bool;  # the device sent nothing before
+}
+
+struct ClockStepNoted {
+  step @0 :ClockStep;  # null: resolved
+}
+
+struct ValuesReattributed {
+  holder @0 :Common.EntityId;  # the entity that stored them
+  count @1 :UInt32;  # values that were moved or dated again
 }
 
 struct PastAssociation {
@@ -96,6 +122,7 @@ struct DeviceState {
     percent @15 :UInt8;  # charge, 0 to 100
   }
   resources @16 :List(Common.ResourceMeta);  # current versions, sorted by type and id
+  clockStep @17 :ClockStep;  # not confirmed yet; null: none
 }
 
 # Observations that this device made reached a patient by another way.
@@ -104,9 +131,27 @@ struct SamplesSeen {
   summary @1 :SampleSummary;  # of the batch
 }
 
+struct AssociationEnded {
+  patient @0 :Common.EntityId;  # the patient who was discharged or died
+  sinceUnixMicros @1 :Int64;  # start of the association
+  atUnixMicros @2 :Int64;  # time of the discharge or death
+}
+
+# Stored values whose attribution has to be decided again.
+struct Reattribution {
+  holder @0 :Common.EntityId;  # the entity that stores them
+  fromUnixMicros @1 :Int64;  # start of the measurement period, inclusive
+  toUnixMicros @2 :Int64;  # end of the measurement period, exclusive
+  recordedSinceUnixMicros @3 :Int64;  # values recorded earlier are not affected
+  shiftMicros @4 :Int64;  # correction of their times
+  beforeSequence @5 :UInt64;  # cursor in the holder's journal
+}
+
 struct DeviceNotice {
   union {
     unset @0 :Void;
     samplesSeen @1 :SamplesSeen;  # its samples reached a patient by another way
+    associationEnded @2 :AssociationEnded;  # its patient was discharged or died
+    reattribute @3 :Reattribution;  # from the device to itself
   }
 }

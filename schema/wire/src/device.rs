@@ -4,7 +4,8 @@
 mod event;
 mod state;
 
-use schema_types::device::{DeviceEvent, DeviceNotice, DeviceState};
+use schema_types::device::{DeviceEvent, DeviceNotice, DeviceState, Reattribution};
+use schema_types::time::Timestamp;
 
 use crate::bytes::{decode, encode};
 use crate::common::{read_entity, write_entity};
@@ -60,6 +61,21 @@ pub(crate) fn write_notice(builder: wire::device_notice::Builder<'_>, notice: &D
             write_entity(seen.reborrow().init_patient(), patient);
             event::write_summary(seen.init_summary(), summary);
         }
+        DeviceNotice::AssociationEnded { patient, since, at } => {
+            let mut ended = builder.init_association_ended();
+            write_entity(ended.reborrow().init_patient(), patient);
+            ended.set_since_unix_micros(since.unix_micros());
+            ended.set_at_unix_micros(at.unix_micros());
+        }
+        DeviceNotice::Reattribute(scope) => {
+            let mut builder = builder.init_reattribute();
+            write_entity(builder.reborrow().init_holder(), &scope.holder);
+            builder.set_from_unix_micros(scope.from.unix_micros());
+            builder.set_to_unix_micros(scope.to.unix_micros());
+            builder.set_recorded_since_unix_micros(scope.recorded_since.unix_micros());
+            builder.set_shift_micros(scope.shift_micros);
+            builder.set_before_sequence(scope.before_sequence);
+        }
     }
 }
 
@@ -75,6 +91,25 @@ pub(crate) fn read_notice(
                 patient: read_entity(seen.get_patient())?,
                 summary: event::read_summary(seen.get_summary()?)?,
             }
+        }
+        Which::AssociationEnded(ended) => {
+            let ended = ended?;
+            DeviceNotice::AssociationEnded {
+                patient: read_entity(ended.get_patient())?,
+                since: Timestamp::from_unix_micros(ended.get_since_unix_micros()),
+                at: Timestamp::from_unix_micros(ended.get_at_unix_micros()),
+            }
+        }
+        Which::Reattribute(scope) => {
+            let scope = scope?;
+            DeviceNotice::Reattribute(Reattribution {
+                holder: read_entity(scope.get_holder())?,
+                from: Timestamp::from_unix_micros(scope.get_from_unix_micros()),
+                to: Timestamp::from_unix_micros(scope.get_to_unix_micros()),
+                recorded_since: Timestamp::from_unix_micros(scope.get_recorded_since_unix_micros()),
+                shift_micros: scope.get_shift_micros(),
+                before_sequence: scope.get_before_sequence(),
+            })
         }
     })
 }

@@ -1,13 +1,13 @@
 //! Who is measured. At every instant at most one patient is (DEV-1), and both sides are told.
 
-use actors_core::{AuditNote, Context, Decision, Effect, Rejection};
+use actors_core::{AuditNote, Context, Decision, Effect, RecordForm, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::patient::PatientNotice;
 use schema_types::time::Timestamp;
 
-use super::{nothing, send, silence};
+use super::{nothing, reattribution, send, silence};
 use crate::Device;
 use crate::command::Reply;
 use crate::event::Event;
@@ -16,8 +16,8 @@ use crate::state::{State, association_floor};
 pub(super) fn decide_associate(
     state: &State,
     context: &Context<'_>,
-    patient: EntityId,
-    at: Timestamp,
+    (patient, at): (EntityId, Timestamp),
+    form: RecordForm,
 ) -> Result<Decision<Device>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "device-associate");
     let is_own_tenant = patient.tenant() == context.entity.tenant();
@@ -25,11 +25,18 @@ pub(super) fn decide_associate(
         let reason = "a device measures a patient of its own tenant";
         return Err(Rejection::wrong(ErrorCode::BadRequest, reason, audit));
     }
-    if state.association.as_ref().is_some_and(|(current, _)| *current == patient) {
+    let is_current = state.association.as_ref().is_some_and(|(current, _)| *current == patient);
+    let is_backdated = at < association_floor(state);
+    if is_backdated && form >= RecordForm::Fourth {
+        return decide_backdated(state, context, (patient, at), audit);
+    }
+    if is_current {
         let current = state.association.clone();
         return Ok(nothing(Reply::Associated { previous: None, current }, audit));
     }
-    check_floor(state, at, &audit)?;
+    if is_backdated {
+        return Err(overlap(audit));
+    }
     let mut events = Vec::new();
     let mut effects = Vec::new();
     let previous = state.association.as_ref().map(|(previous, _)| previous.clone());
@@ -38,37 +45,137 @@ pub(super) fn decide_associate(
         effects.push(association_notice(context.entity, previous, Association::Ended(at)));
     }
     events.push(Event::Associated { patient: patient.clone(), at });
-    effects.push(association_notice(context.entity, &patient, Association::Began(at)));
-    effects.extend(silence::effects_of_association(state, context, &patient));
+    effects.extend(effects_of_start(state, context, (&patient, at), form));
     let reply = Reply::Associated { previous, current: Some((patient, at)) };
     Ok(Decision { events, effects, reply, audit })
+}
+
+/// Starts an association before the latest change. It shortens another patient's association, but
+/// never replaces one that began later: that is more likely a wrong date than a correction.
+fn decide_backdated(
+    state: &State,
+    context: &Context<'_>,
+    (patient, at): (EntityId, Timestamp),
+    audit: AuditNote,
+) -> Result<Decision<Device>, Rejection> {
+    let past = state.past_associations.iter().filter(|(_, from, to)| from < to);
+    let current = state.association.iter().map(|(one, since)| (one, since));
+    let mut starts = past.map(|(one, from, _)| (one, from)).chain(current);
+    if starts.any(|(one, start)| *one != patient && *start > at) {
+        return Err(overlap(audit));
+    }
+    let earlier = state.past_associations.iter().filter(|(_, from, _)| *from < at);
+    let past_associations = earlier.map(|(one, from, to)| (one.clone(), *from, at.min(*to)));
+    let current = Some((patient.clone(), at));
+    let event = Event::AssociationsCorrected {
+        association: current.clone(),
+        past_associations: past_associations.collect(),
+    };
+    let mut effects = Vec::new();
+    if let Some((_, since)) = &state.association {
+        effects.push(association_notice(context.entity, &patient, Association::Ended(*since)));
+    }
+    effects.extend(effects_of_start(state, context, (&patient, at), RecordForm::Fourth));
+    let reply = Reply::Associated { previous: None, current };
+    Ok(Decision { events: vec![event], effects, reply, audit })
+}
+
+fn effects_of_start(
+    state: &State,
+    context: &Context<'_>,
+    (patient, at): (&EntityId, Timestamp),
+    form: RecordForm,
+) -> Vec<Effect> {
+    let mut effects = vec![association_notice(context.entity, patient, Association::Began(at))];
+    effects.extend(silence::effects_of_association(state, context, patient));
+    if form >= RecordForm::Fourth {
+        let period = (at, Timestamp::MAX);
+        effects.extend(reattribution::after_association(state, context, period, Some(patient)));
+    }
+    effects
 }
 
 pub(super) fn decide_dissociate(
     state: &State,
     context: &Context<'_>,
     at: Timestamp,
+    form: RecordForm,
 ) -> Result<Decision<Device>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "device-dissociate");
-    let Some((patient, _)) = &state.association else {
-        return Ok(nothing(Reply::Associated { previous: None, current: None }, audit));
-    };
-    check_floor(state, at, &audit)?;
-    let notice = association_notice(context.entity, patient, Association::Ended(at));
-    Ok(Decision {
-        events: vec![Event::Dissociated { patient: patient.clone(), at }],
-        effects: vec![notice],
-        reply: Reply::Associated { previous: Some(patient.clone()), current: None },
-        audit,
-    })
+    match (&state.association, state.past_associations.last()) {
+        (Some((_, since)), _) if at < *since => Err(overlap(audit)),
+        (Some((patient, _)), _) => Ok(end_current(state, context, (patient, at), (audit, form))),
+        (None, Some((patient, from, _))) if *from <= at && form >= RecordForm::Fourth => {
+            Ok(shorten_past(state, context, (patient, *from, at), audit))
+        }
+        (None, _) => Ok(nothing(Reply::Associated { previous: None, current: None }, audit)),
+    }
 }
 
-fn check_floor(state: &State, at: Timestamp, audit: &AuditNote) -> Result<(), Rejection> {
-    if at >= association_floor(state) {
-        return Ok(());
+/// Ends an association at the discharge or death of its patient (DEV-9). The device may have gone
+/// to another patient while the notice was on its way.
+pub(super) fn decide_ended(
+    state: &State,
+    context: &Context<'_>,
+    (patient, since): (&EntityId, Timestamp),
+    at: Timestamp,
+) -> Decision<Device> {
+    let audit = AuditNote::new(AuditAction::Update, "device-association-ended");
+    let at = at.max(since);
+    if state.association.as_ref().is_some_and(|(one, start)| one == patient && *start == since) {
+        return end_current(state, context, (patient, at), (audit, RecordForm::Fourth));
     }
+    shorten_past(state, context, (patient, since, at), audit)
+}
+
+fn end_current(
+    state: &State,
+    context: &Context<'_>,
+    (patient, at): (&EntityId, Timestamp),
+    (audit, form): (AuditNote, RecordForm),
+) -> Decision<Device> {
+    let mut effects = vec![association_notice(context.entity, patient, Association::Ended(at))];
+    if form >= RecordForm::Fourth {
+        effects.extend(reattribution::after_association(
+            state,
+            context,
+            (at, Timestamp::MAX),
+            None,
+        ));
+    }
+    Decision {
+        events: vec![Event::Dissociated { patient: patient.clone(), at }],
+        effects,
+        reply: Reply::Associated { previous: Some(patient.clone()), current: None },
+        audit,
+    }
+}
+
+/// Moves the end of a past association back to `at`, if it is later.
+fn shorten_past(
+    state: &State,
+    context: &Context<'_>,
+    (patient, since, at): (&EntityId, Timestamp, Timestamp),
+    audit: AuditNote,
+) -> Decision<Device> {
+    let association = state.association.clone();
+    let reply = Reply::Associated { previous: None, current: association.clone() };
+    let mut past_associations = state.past_associations.clone();
+    let mut entries = past_associations.iter_mut();
+    let found = entries.rfind(|(one, from, to)| one == patient && *from == since && *to > at);
+    let Some((_, _, to)) = found else { return nothing(reply, audit) };
+    let period = (at, std::mem::replace(to, at));
+    Decision {
+        events: vec![Event::AssociationsCorrected { association, past_associations }],
+        effects: reattribution::after_association(state, context, period, None),
+        reply,
+        audit,
+    }
+}
+
+fn overlap(audit: AuditNote) -> Rejection {
     let reason = "the device was associated later than that; associations do not overlap";
-    Err(Rejection::wrong(ErrorCode::BadRequest, reason, audit.clone()))
+    Rejection::wrong(ErrorCode::BadRequest, reason, audit)
 }
 
 enum Association {

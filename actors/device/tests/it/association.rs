@@ -49,7 +49,7 @@ fn dev_1_associations_neither_overlap_nor_cross_tenants() {
         assert_eq!((rejection.code, rejection.denied), (ErrorCode::BadRequest, false));
     }
     harness.run(30, Command::Dissociate { at: at(30) });
-    let early = Command::Associate { patient: patient("p2"), at: at(29) };
+    let early = Command::Associate { patient: patient("p2"), at: at(9) };
     assert_eq!(harness.try_at(31, early).unwrap_err().code, ErrorCode::BadRequest);
 }
 

@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod association;
+mod clock_steps;
 mod properties;
 mod reads;
 mod samples;

@@ -1,13 +1,14 @@
 //! What devices tell: who measures this patient, and silence of a device that does.
 
+use actors_core::{Notice, RecordForm};
 use schema_types::Decimal;
-use schema_types::ids::EntityId;
-use schema_types::patient::{AlertCondition, Severity};
+use schema_types::ids::{EntityId, ObservationId};
+use schema_types::patient::{AlertCondition, Link, PatientNotice, Severity};
 use schema_types::time::Timestamp;
 
 use super::alerts::{self, Finding, Standing};
 use super::draft::Draft;
-use super::{Decided, Refusal, person};
+use super::{Decided, Refusal, discharge, person};
 use crate::command::DeviceLink;
 use crate::event::Event;
 use crate::limits::{DEVICES_MAX, OPEN_ALERTS_MAX};
@@ -50,6 +51,10 @@ pub(super) fn on_silence(
     at: Timestamp,
 ) -> Decided {
     person::make_provisional(draft);
+    if draft.merged_into().is_some() {
+        forward_silence(draft, device, (silent, at));
+        return Ok(());
+    }
     let condition = AlertCondition::DeviceSilent(device.clone());
     let is_new = !draft.alerts().contains_key(&condition);
     if silent && is_new && draft.alerts().len() >= OPEN_ALERTS_MAX {
@@ -64,4 +69,84 @@ pub(super) fn on_silence(
     };
     alerts::judge(draft, finding, Standing::Newest);
     Ok(())
+}
+
+/// A retired record raises no alerts (PAT-7), so its survivor is notified of a silent device. The
+/// event changes nothing: a notice is named after the event that it comes with (ONCE-1).
+fn forward_silence(draft: &mut Draft<'_>, device: &EntityId, (silent, at): (bool, Timestamp)) {
+    let since = draft.devices().get(device).copied().filter(|_| draft.form >= RecordForm::Fourth);
+    let (Some(since), Some((into, _))) = (since, draft.merged_into().cloned()) else { return };
+    draft.emit(Event::DeviceAssociated { device: device.clone(), at: since });
+    let notice = PatientNotice::DeviceSilence { device: device.clone(), silent, at };
+    draft.send(&into, Notice::Patient(notice));
+}
+
+/// Moves alerts about silent devices with a merge: a record that was just retired forwards its own,
+/// and a survivor ends those of devices that a merged record no longer contributes.
+fn follow_merges(draft: &mut Draft<'_>) {
+    let mut silences = Vec::new();
+    for alert in draft.alerts().values() {
+        if let AlertCondition::DeviceSilent(device) = &alert.condition {
+            silences.push((device.clone(), alert.observed_at));
+        }
+    }
+    for (device, at) in silences {
+        let contributes = |link: &Link| link.devices.contains_key(&device);
+        let is_gone = draft.base.links.values().any(contributes)
+            && !draft.links().values().any(contributes)
+            && !draft.devices().contains_key(&device);
+        if is_gone {
+            alerts::end(draft, &AlertCondition::DeviceSilent(device));
+        } else if draft.base.merged_into.is_none() {
+            forward_silence(draft, &device, (true, at));
+        }
+    }
+}
+
+/// Ends the score and personal-limit alerts that rested on values which a device withdrew because
+/// they are another patient's. No calm result is awaited: the patient never had the condition.
+pub(super) fn end_misattributed_alerts(
+    draft: &mut Draft<'_>,
+    withdrawn: &[(ObservationId, Timestamp)],
+) {
+    let Some(earliest) = withdrawn.iter().map(|(_, at)| *at).min() else { return };
+    let unfounded = draft.alerts().values().filter(|alert| match &alert.condition {
+        AlertCondition::Score(model) => {
+            let severity = draft.scores().get(model).and_then(actors_risk::alert_severity);
+            alert.observed_at >= earliest && severity.is_none()
+        }
+        AlertCondition::PersonalLimit(_) => {
+            withdrawn.iter().any(|(id, _)| alert.observation.as_ref() == Some(id))
+        }
+        AlertCondition::CriticalValue(_)
+        | AlertCondition::DeviceSilent(_)
+        | AlertCondition::FlaggedResult(_)
+        | AlertCondition::OverdueResult(_) => false,
+    });
+    let unfounded: Vec<AlertCondition> = unfounded.map(|alert| alert.condition.clone()).collect();
+    for condition in &unfounded {
+        alerts::end(draft, condition);
+    }
+}
+
+/// Applies to devices what a command changed of stays, the person and merged records.
+pub(super) fn settle(draft: &mut Draft<'_>) {
+    let is_relevant = |event: &Event| {
+        matches!(
+            event,
+            Event::MovementRecorded { .. }
+                | Event::DemographicsStated { .. }
+                | Event::DeviceAssociated { .. }
+                | Event::PartsReceived { .. }
+                | Event::LinkAdded { .. }
+                | Event::LinkRemoved { .. }
+        )
+    };
+    if draft.form < RecordForm::Fourth || !draft.events().iter().any(is_relevant) {
+        return;
+    }
+    follow_merges(draft);
+    if draft.merged_into().is_none() {
+        discharge::end_associations(draft);
+    }
 }

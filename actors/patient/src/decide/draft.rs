@@ -302,6 +302,11 @@ impl<'a> Draft<'a> {
         self.copied.devices
     }
 
+    /// The events so far.
+    pub(super) fn events(&self) -> &[Event] {
+        &self.events
+    }
+
     /// Whether resources say something else of monitoring at home than before.
     pub(super) const fn changes_plans(&self) -> bool {
         self.copied.plans

@@ -7,7 +7,7 @@ use actors_core::{Effect, IndexEntry, Notice};
 use schema_types::clinical::{
     Code, Observation, ObservationStatus, ObservationValue, Provenance, ResourceKey, ResultDetails,
 };
-use schema_types::device::{DeviceNotice, SampleSummary};
+use schema_types::device::{DeviceNotice, SampleSummary, moved_observation_id};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, ObservationId};
 use schema_types::measure::{LOINC_SYSTEM, Measure};
@@ -17,7 +17,7 @@ use schema_types::time::Timestamp;
 
 use super::draft::Draft;
 use super::scores::{self, Touched};
-use super::{Decided, Refusal, critical, flagged, links, person, resources, visit};
+use super::{Decided, Refusal, critical, devices, flagged, links, person, resources, visit};
 use crate::command::ObservationReport;
 use crate::event::Event;
 use crate::evolve::measures::{WITHDRAWN_AT, measured_value};
@@ -136,9 +136,21 @@ pub(super) fn on_device_observations(
         observation.device.get_or_insert_with(|| device.clone());
         observation
     };
-    let observations = observations.into_iter().map(named).collect();
+    let mut observations: Vec<Observation> = observations.into_iter().map(named).collect();
+    let mut withdrawn = Vec::new();
+    for observation in &mut observations {
+        // A batch that is sent again after its values were moved here is a repeat.
+        let moved = moved_observation_id(&observation.id, draft.context.entity);
+        if draft.held(&moved).is_some() {
+            observation.id = moved;
+        }
+        if observation.status == ObservationStatus::Withdrawn {
+            withdrawn.push((observation.id.clone(), observation.effective_at));
+        }
+    }
     let batch = record_all(draft, observations, Origin::Device)?;
     finish(draft, batch, false);
+    devices::end_misattributed_alerts(draft, &withdrawn);
     Ok(())
 }
 

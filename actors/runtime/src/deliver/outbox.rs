@@ -13,10 +13,12 @@ use actors_patient::Patient;
 use actors_store::keys::Family;
 use actors_store::{Mutation, RangeQuery, keys};
 use bytes::Bytes;
-use schema_types::ids::{CommandId, EntityId, MessageDigest, PrincipalId, SourceId};
+use schema_types::device::{DeviceNotice, Reattribution};
+use schema_types::ids::{CommandId, EntityId, MessageDigest, PrincipalId};
 use schema_wire::journal::StoredNotice;
 use tokio::sync::mpsc;
 
+use super::device_values;
 use crate::cluster::node::Node;
 use crate::commit::outbox_queue::{OutboxLanes, Sweep};
 use crate::commit::unit::{OutboxSend, Precondition};
@@ -156,7 +158,7 @@ async fn deliver(node: &Arc<Node>, send: &OutboxSend) -> bool {
     };
     let header = Header {
         entity: record.receiver.clone(),
-        source: SourceId::new(format!("outbox:{:016x}", send.sender.hash())),
+        source: device_values::source_of(&send.sender),
         command_id: CommandId::new(record.sequence.to_string()),
         content: MessageDigest::of(&send.record),
         principal: PrincipalId::new("system:outbox"),
@@ -169,6 +171,9 @@ async fn deliver(node: &Arc<Node>, send: &OutboxSend) -> bool {
     let result = match record.notice {
         StoredNotice::Patient(notice) => {
             submit::<Patient>(node, header, Notice::Patient(notice), attachments).await
+        }
+        StoredNotice::Device(DeviceNotice::Reattribute(scope)) => {
+            Box::pin(reattribute(node, header, scope, attachments)).await
         }
         StoredNotice::Device(notice) => {
             submit::<Device>(node, header, Notice::Device(notice), attachments).await
@@ -190,6 +195,20 @@ async fn submit<E: HostedEntity>(
         return Err(SubmitError::Damaged { place: "notice for another kind".to_owned() });
     };
     node.submit::<E>(Envelope { header, command }, attachments).await.map(|_| ())
+}
+
+/// Delivers a device's request for stored values together with a page of them.
+async fn reattribute(
+    node: &Node,
+    header: Header,
+    scope: Reattribution,
+    attachments: Attachments,
+) -> Result<(), SubmitError> {
+    let snapshot = node.core.store.begin().await?;
+    let values = device_values::page(&*snapshot, &header.entity, scope).await?;
+    drop(snapshot);
+    let command = actors_device::Command::Reattribute(Box::new(values));
+    node.submit::<Device>(Envelope { header, command }, attachments).await.map(|_| ())
 }
 
 /// Whether the message was not delivered yet, as far as can be seen. The receiver would find out by

@@ -308,9 +308,10 @@ impl<E: Entity> Decider<E> {
     ) -> Result<Decided<E::Reply>, SubmitError> {
         let erases = erase::erases(&decision);
         let Decision { events, effects, reply, audit: note } = decision;
-        debug_assert!(effects.len() <= SENDS_PER_COMMAND_MAX || events.len() > 1);
         let count = events.len();
-        let sends = effects.iter().any(|effect| matches!(effect, Effect::Send { .. }));
+        let sends = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
+        debug_assert!(sends <= SENDS_PER_COMMAND_MAX || count > 1);
+        let sends = sends > 0;
         // A message has the name of its command's first event.
         always!(count > 0 || !sends, "ONCE-1", "what sends a message has an event to name it by");
         let sequence = self.sequence + u64::try_from(count).unwrap_or(0);

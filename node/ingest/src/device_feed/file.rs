@@ -6,10 +6,11 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt as _};
 use schema_drafts::LeftOut;
 use schema_types::error_code::ErrorCode;
+use schema_types::ids::MessageDigest;
 use schema_types::phi::Phi;
-use schema_wearable::messages::{RecordedMessage, messages};
+use schema_wearable::messages::{DeviceMessage, RecordedMessage, messages};
 
-use super::{Came, TakenMessage, take};
+use super::{Delay, Received, TakenMessage, take_batch};
 use crate::error::ApiError;
 use crate::foreign::{Change, ForeignFile, TakenFile, TakenResource};
 use crate::gateway::{Caller, Gateway};
@@ -30,6 +31,7 @@ pub(crate) async fn take_file(
     file: &ForeignFile,
 ) -> Result<TakenFile, ApiError> {
     let (mut taken, mut devices) = (TakenFile::default(), BTreeMap::<String, Vec<_>>::new());
+    let mut digest = MessageDigest::default();
     for RecordedMessage { place, text, message } in messages(&file.bytes) {
         match message {
             Ok(message) => {
@@ -38,15 +40,19 @@ pub(crate) async fn take_file(
                     left
                 });
                 taken.left.extend(left);
-                devices.entry(message.device.clone()).or_default().push((place, text, message));
+                let raw = Bytes::from(text.into_exposed());
+                if message.part == 0 {
+                    digest = MessageDigest::of(&raw);
+                }
+                let batches = devices.entry(message.device.clone()).or_default();
+                batches.push((place, (raw, digest), message));
             }
             Err(left) => taken.left.push(left),
         }
     }
     let work = devices.into_values().map(|messages| async move {
         let mut done = Vec::new();
-        for (place, text, message) in messages {
-            let raw = Bytes::from(text.into_exposed());
+        for (place, raw, message) in messages {
             let one = patiently(gateway, caller, file, (&message, raw)).await;
             done.push((place, one));
         }
@@ -81,12 +87,17 @@ async fn patiently(
     gateway: &Gateway,
     caller: &Caller,
     file: &ForeignFile,
-    (message, raw): (&schema_wearable::messages::DeviceMessage, Bytes),
+    (message, (raw, digest)): (&DeviceMessage, (Bytes, MessageDigest)),
 ) -> Result<TakenMessage, ApiError> {
     let mut tries = 0;
     loop {
-        let came = Came { at: gateway.runtime.now(), is_late: true };
-        let taken = take(gateway, caller, &file.source, (message, raw.clone(), came)).await;
+        let (raw, at) = (raw.clone(), gateway.runtime.now());
+        let received = Received { raw, digest, at, delay: Delay::Unknown };
+        let device = gateway.device(&message.device);
+        let taken = match gateway.registry.device_rates.admit(gateway, &device) {
+            Ok(()) => take_batch(gateway, caller, &file.source, (message, &received)).await,
+            Err(error) => Err(error),
+        };
         match taken {
             Err(error) if error.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                 tries += 1;

@@ -22,7 +22,7 @@ use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
 use super::place::{self, OwnerError};
 use super::recorded::{self, Recorded};
-use super::{derived, found, index, person_news, telemedicine, whom};
+use super::{derived, device_values, found, index, person_news, telemedicine, whom};
 use crate::error::ApiError;
 use crate::subscriptions::register::{SUBSCRIPTION, register};
 use crate::subscriptions::removed;
@@ -47,6 +47,13 @@ pub(crate) enum FollowUp {
         device: EntityId,
         /// The patient.
         patient: EntityId,
+    },
+    /// An Observation with a device and no subject: its values go to the device's patient.
+    DeviceValues {
+        /// The device.
+        device: EntityId,
+        /// The values.
+        observations: Vec<schema_types::clinical::Observation>,
     },
 }
 
@@ -165,6 +172,7 @@ pub(crate) async fn plan(
         follow_ups.push(FollowUp::Associate { device: owner.clone(), patient });
     }
     follow_ups.extend(merges(exchange, &facts, &owner));
+    follow_ups.extend(device_values::follow_up(&owner, wanted.resource.value(), &facts));
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::stay_meant(snapshot, &owner, &id).await?;
     }
@@ -421,8 +429,9 @@ pub(crate) async fn plan_delete(
     let Some(holder) = address::holder(snapshot, tenant, address).await? else { return Ok(None) };
     let AddressClaim { mut rows, preconditions, former, .. } =
         address::claim(&owner.entity, address, Some(&holder))?;
-    let mut companions = Vec::new();
+    let (mut companions, mut follow_ups) = (Vec::new(), Vec::new());
     if let Some((owner, former)) = former {
+        follow_ups.extend(device_values::withdrawal(exchange, &owner, &former));
         rows.extend(found::cleared_rows(&owner, &former));
         let versions = (None, Some(&former));
         companions = telemedicine::companions(exchange, snapshot, versions).await?;
@@ -449,7 +458,7 @@ pub(crate) async fn plan_delete(
         write,
         rows,
         preconditions,
-        follow_ups: Vec::new(),
+        follow_ups,
         moved_from: None,
         companions,
         is_claimed: false,

@@ -379,6 +379,11 @@ async fn follow(
                 let work = || associate(exchange, &origin, device.clone(), patient.clone());
                 ("device association", patience.find_room(work).await)
             }
+            FollowUp::DeviceValues { device, observations } => {
+                let work =
+                    || super::device_values::forward(exchange, &origin, &device, &observations);
+                ("device values", patience.find_room(work).await)
+            }
         };
         match result {
             Err(SubmitError::Rejected(refused)) => {

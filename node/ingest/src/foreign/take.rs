@@ -419,7 +419,7 @@ fn item_of(error: &ApiError) -> Result<u64, ApiError> {
 }
 
 /// Keeps bytes that were refused; the error then names the item.
-async fn keep(
+pub(crate) async fn keep(
     gateway: &Gateway,
     caller: &Caller,
     file: &ForeignFile,

@@ -71,6 +71,9 @@ pub(crate) async fn changes(
                         | DeviceEvent::Dissociated { .. }
                         | DeviceEvent::WentSilent { .. }
                         | DeviceEvent::SpokeAgain { .. }
+                        | DeviceEvent::AssociationsCorrected { .. }
+                        | DeviceEvent::ClockStepNoted { .. }
+                        | DeviceEvent::ValuesReattributed { .. }
                         | DeviceEvent::IntervalSet { .. } => {}
                     }
                 }

@@ -4,12 +4,15 @@ use schema_drafts::{coding, concept, json_without_gaps};
 use schema_types::Decimal;
 use serde_json::{Map, Value, json};
 
-use super::names::plain;
+use super::names::{HOUSEKEEPING, plain};
 use crate::left::Problem;
 use crate::observation::{LOINC, quantity};
 
 const MDC: &str = "urn:iso:std:iso:11073:10101";
 const CATEGORIES: &str = "http://terminology.hl7.org/CodeSystem/observation-category";
+/// The reason for which the value of a sensor that is off is left out.
+pub(super) const SENSOR_OFF: &str = "the sensor measured nothing";
+const UNKNOWN: &str = "the name of the measurement is not recognised";
 const ABSENT: &str = "http://terminology.hl7.org/CodeSystem/data-absent-reason";
 
 /// What a name means.
@@ -185,10 +188,10 @@ pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Fou
         else {
             match value {
                 Value::String(text) if !text.trim().is_empty() => words.push((name, text.clone())),
-                Value::Number(_) => {
-                    found
-                        .problems
-                        .push(Problem::kind(name, "nobody here knows what this measures"));
+                Value::Number(_) if HOUSEKEEPING.contains(&plain(&name).as_str()) => {}
+                Value::Number(_) => found.problems.push(Problem::kind(name, UNKNOWN)),
+                Value::Array(_) | Value::Object(_) if has_number(value) => {
+                    found.problems.push(Problem::kind(name, UNKNOWN));
                 }
                 // What is empty, true or false describes the device.
                 Value::Null
@@ -201,7 +204,9 @@ pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Fou
         };
         let reading = reading(value);
         if matches!(reading, Reading::Off) {
-            found.problems.push(Problem::value(name.as_str(), "the sensor measured nothing"));
+            let is_unread = number(value).is_none() && has_number(value);
+            let reason = if is_unread { "expected a single number" } else { SENSOR_OFF };
+            found.problems.push(Problem::value(name.as_str(), reason));
         }
         let part = part(kind, &reading);
         match (kind.group, reading) {
@@ -238,6 +243,23 @@ pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Fou
     found
 }
 
+/// Whether a name is that of a measurement.
+pub(super) fn is_known(name: &str) -> bool {
+    let name = plain(name);
+    KINDS.iter().any(|kind| kind.names.contains(&name.as_str()))
+}
+
+/// Whether a value contains a digit anywhere, so that ignoring it could lose a measurement.
+fn has_number(value: &Value) -> bool {
+    match value {
+        Value::Number(_) => true,
+        Value::String(text) => text.bytes().any(|byte| byte.is_ascii_digit()),
+        Value::Array(items) => items.iter().any(has_number),
+        Value::Object(members) => members.values().any(has_number),
+        Value::Null | Value::Bool(_) => false,
+    }
+}
+
 /// Members of members too: `nibp.sys`.
 fn flat(values: &Map<String, Value>) -> Vec<(String, &Value)> {
     let mut flat = Vec::new();
@@ -258,8 +280,7 @@ fn flat(values: &Map<String, Value>) -> Vec<(String, &Value)> {
     }
     let of_known = |name: &String| {
         let last = name.rsplit('.').next().unwrap_or(name);
-        let is_known = KINDS.iter().any(|kind| kind.names.contains(&plain(name).as_str()));
-        if is_known { name.clone() } else { last.to_owned() }
+        if is_known(name) { name.clone() } else { last.to_owned() }
     };
     flat.into_iter().map(|(name, value)| (of_known(&name), value)).collect()
 }
@@ -267,17 +288,19 @@ fn flat(values: &Map<String, Value>) -> Vec<(String, &Value)> {
 /// None of these measures can be below zero, and 16 or 32 bits full of ones are no value.
 fn reading(value: &Value) -> Reading {
     const FULL: [i64; 6] = [32_767, 65_535, 8_388_607, 16_777_215, 2_147_483_647, 4_294_967_295];
-    let text = match value {
-        Value::Number(number) => number.to_string(),
-        Value::String(text) => text.trim().to_owned(),
-        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => String::new(),
-    };
-    let number: Option<Decimal> =
-        text.parse().ok().or_else(|| Decimal::from_scientific(&text).ok());
     let is_measured = |number: &Decimal| {
         !number.is_sign_negative() && !FULL.iter().any(|full| Decimal::from(*full) == *number)
     };
-    number.filter(is_measured).map_or(Reading::Off, Reading::Measured)
+    number(value).filter(is_measured).map_or(Reading::Off, Reading::Measured)
+}
+
+fn number(value: &Value) -> Option<Decimal> {
+    let text = match value {
+        Value::Number(number) => number.to_string(),
+        Value::String(text) => text.trim().to_owned(),
+        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => return None,
+    };
+    text.parse().ok().or_else(|| Decimal::from_scientific(&text).ok())
 }
 
 fn part(kind: &Kind, reading: &Reading) -> Value {

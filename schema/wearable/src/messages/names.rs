@@ -38,6 +38,27 @@ pub(super) const VALUES: [&str; 9] = [
     "data",
     "metrics",
 ];
+pub(super) const PATIENTS: [&str; 4] = ["patient", "patientid", "mrn", "patientmrn"];
+pub(super) const RESULTS: [&str; 2] = ["value", "val"];
+/// Numbers that describe the gateway or its connection.
+pub(super) const HOUSEKEEPING: [&str; 16] = [
+    "rssi",
+    "snr",
+    "lqi",
+    "signal",
+    "uptime",
+    "fw",
+    "firmware",
+    "version",
+    "ver",
+    "qos",
+    "channel",
+    "id",
+    "messageid",
+    "msgid",
+    "ward",
+    "bed",
+];
 pub(super) const KINDS: [&str; 6] = ["name", "code", "type", "metric", "kind", "parameter"];
 
 /// A name as it is compared.
@@ -56,6 +77,6 @@ pub(super) fn first<'a>(members: &'a Map<String, Value>, names: &[&str]) -> Opti
 /// Whether a member says something of the message, not of a patient.
 pub(super) fn describes_message(name: &str) -> bool {
     let name = plain(name);
-    let lists: [&[&str]; 4] = [&DEVICES, &SEQUENCES, &TIMES, &BATTERIES];
+    let lists: [&[&str]; 5] = [&DEVICES, &SEQUENCES, &TIMES, &BATTERIES, &PATIENTS];
     lists.iter().any(|list| list.contains(&name.as_str()))
 }

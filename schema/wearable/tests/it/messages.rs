@@ -1,6 +1,6 @@
 //! Messages of device gateways in other spellings than those of the corpus.
 
-use schema_wearable::messages::message;
+use schema_wearable::messages::{batches, message, messages, record_verbatim};
 use serde_json::json;
 
 use super::*;
@@ -71,4 +71,58 @@ fn a_pressure_without_its_half_says_so() {
     assert_eq!(components[0]["dataAbsentReason"]["coding"][0]["code"], "error");
     assert_eq!(components[1]["valueQuantity"]["value"], 70);
     assert_eq!(message.left.len(), 2);
+}
+
+/// Heart rates with the second of their time, over all batches.
+fn rates(payload: &str) -> Vec<(String, String)> {
+    let batches = batches(payload.as_bytes(), Some("m")).unwrap();
+    assert!(batches.iter().all(|batch| batch.first_unread().is_none()), "{payload}");
+    let all = batches.iter().flat_map(|batch| &batch.observations).map(|one| one.expose());
+    let second = |one: &Value| one["effectiveDateTime"].as_str().unwrap()[17..19].to_owned();
+    all.map(|one| (second(one), one["valueQuantity"]["value"].to_string())).collect()
+}
+
+#[test]
+fn loss_1_every_reading_of_a_batch_keeps_its_value_and_time() {
+    let expected = [("01", "71"), ("02", "39")].map(|(at, rate)| (at.to_owned(), rate.to_owned()));
+    for payload in [
+        r#"[{"ts":T1,"hr":71},{"ts":T2,"hr":39}]"#,
+        "{\"ts\":T1,\"hr\":71}\n{\"ts\":T2,\"hr\":39}",
+        r#"[{"seq":1,"ts":T1,"hr":71},{"seq":2,"ts":T2,"hr":39}]"#,
+        r#"{"device":"m","readings":[{"id":1,"ts":T1,"hr":71},{"id":2,"ts":T2,"hr":39}]}"#,
+        r#"{"ts":T2,"samples":[{"ts":T1,"v":{"hr":71}},{"v":{"hr":39}}]}"#,
+        r#"{"data":[{"type":"hr","value":71,"ts":T1},{"type":"hr","value":39,"ts":T2}]}"#,
+        r#"{"hr":[{"ts":T1,"value":71},{"ts":T2,"value":39}],"rssi":-60}"#,
+        r#"{"ts":T2,"data":{"ts":T1,"hr":71},"hr":39}"#,
+    ] {
+        let payload = payload.replace("T1", "1772445601").replace("T2", "1772445602");
+        assert_eq!(rates(&payload), expected, "{payload}");
+    }
+}
+
+#[test]
+fn loss_1_a_part_that_cannot_be_read_is_reported() {
+    for payload in [
+        r#"{"spo2":97,"hr":[71,39]}"#,
+        r#"{"spo2":97,"ecg":[1,2,3]}"#,
+        r#"{"spo2":97,"icp":22}"#,
+        r#"{"spo2":97,"temp":"38,9"}"#,
+        r#"[{"spo2":97},{"ts":"noon","hr":39}]"#,
+        r#"[{"spo2":97},{"hr":"#,
+        r#"{"readings":[{"spo2":97},7]}"#,
+    ] {
+        let read = message(payload.as_bytes(), Some("m")).unwrap();
+        assert!(read.first_unread().is_some() && read.observations.len() == 1, "{payload}");
+    }
+    let off = message(br#"{"spo2":97,"hr":"--","pr":"-1"}"#, Some("m")).unwrap();
+    assert_eq!((off.left.len(), off.first_unread()), (2, None));
+}
+
+#[test]
+fn loss_1_two_devices_may_send_the_same_payload() {
+    let lines = ["a", "b", "a"].map(|device| record_verbatim("t", Some(device), br#"{"hr": 70}"#));
+    let read = messages(&lines.join(&b'\n'));
+    let devices: Vec<_> = read.iter().map(|one| &one.message.as_ref().unwrap().device).collect();
+    assert_eq!(devices, ["a", "b"]);
+    assert_eq!(read[0].text.expose(), br#"{"hr": 70}"#);
 }

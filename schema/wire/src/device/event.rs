@@ -1,11 +1,13 @@
 //! Conversions of what happens to a device.
 
-use schema_types::device::{DeviceEvent, SampleSummary};
+use schema_types::device::{ClockStep, DeviceEvent, SampleSummary};
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 
 use crate::common::clinical::{read_resource_meta, write_resource_meta};
-use crate::common::{read_entity, read_provenance, write_entity, write_provenance};
+use crate::common::{
+    put_list, read_entity, read_list, read_provenance, write_entity, write_provenance,
+};
 use crate::device_capnp as wire;
 use crate::error::WireError;
 
@@ -95,6 +97,24 @@ pub(super) fn write_event(builder: wire::device_event::Builder<'_>, event: &Devi
         DeviceEvent::ResourceStored { meta } => {
             write_resource_meta(builder.init_resource_stored(), meta);
         }
+        DeviceEvent::AssociationsCorrected { association, past_associations } => {
+            let mut corrected = builder.init_associations_corrected();
+            if let Some((patient, since)) = association {
+                write_patient_change(corrected.reborrow().init_association(), patient, *since);
+            }
+            put_list!(corrected.init_past_associations, past_associations, write_past_association);
+        }
+        DeviceEvent::ClockStepNoted { step } => {
+            let noted = builder.init_clock_step_noted();
+            if let Some(step) = step {
+                write_clock_step(noted.init_step(), step);
+            }
+        }
+        DeviceEvent::ValuesReattributed { holder, count } => {
+            let mut moved = builder.init_values_reattributed();
+            write_entity(moved.reborrow().init_holder(), holder);
+            moved.set_count(*count);
+        }
     }
 }
 
@@ -133,6 +153,25 @@ pub(super) fn read_event(reader: wire::device_event::Reader<'_>) -> Result<Devic
         Which::ResourceStored(meta) => {
             DeviceEvent::ResourceStored { meta: read_resource_meta(meta?)? }
         }
+        Which::AssociationsCorrected(corrected) => {
+            let corrected = corrected?;
+            let current = || read_patient_change(corrected.get_association()?);
+            let past = corrected.get_past_associations();
+            DeviceEvent::AssociationsCorrected {
+                association: corrected.has_association().then(current).transpose()?,
+                past_associations: read_list(past, read_past_association)?,
+            }
+        }
+        Which::ClockStepNoted(noted) => {
+            let noted = noted?;
+            let step = noted.has_step().then(|| noted.get_step()).transpose()?;
+            DeviceEvent::ClockStepNoted { step: step.map(read_clock_step) }
+        }
+        Which::ValuesReattributed(moved) => {
+            let moved = moved?;
+            let holder = read_entity(moved.get_holder())?;
+            DeviceEvent::ValuesReattributed { holder, count: moved.get_count() }
+        }
     })
 }
 
@@ -154,4 +193,39 @@ pub(super) fn read_patient_change(
 ) -> Result<(EntityId, Timestamp), WireError> {
     let at = Timestamp::from_unix_micros(reader.get_at_unix_micros());
     Ok((read_entity(reader.get_patient())?, at))
+}
+
+pub(super) fn write_past_association(
+    mut builder: wire::past_association::Builder<'_>,
+    (patient, from, to): &(EntityId, Timestamp, Timestamp),
+) {
+    write_entity(builder.reborrow().init_patient(), patient);
+    builder.set_from_unix_micros(from.unix_micros());
+    builder.set_to_unix_micros(to.unix_micros());
+}
+
+pub(super) fn read_past_association(
+    reader: wire::past_association::Reader<'_>,
+) -> Result<(EntityId, Timestamp, Timestamp), WireError> {
+    let from = Timestamp::from_unix_micros(reader.get_from_unix_micros());
+    let to = Timestamp::from_unix_micros(reader.get_to_unix_micros());
+    Ok((read_entity(reader.get_patient())?, from, to))
+}
+
+pub(super) fn write_clock_step(mut builder: wire::clock_step::Builder<'_>, step: &ClockStep) {
+    builder.set_offset_micros(step.offset_micros);
+    builder.set_since_unix_micros(step.since.unix_micros());
+    builder.set_earliest_unix_micros(step.earliest.unix_micros());
+    builder.set_latest_unix_micros(step.latest.unix_micros());
+    builder.set_is_initial(step.is_initial);
+}
+
+pub(super) fn read_clock_step(reader: wire::clock_step::Reader<'_>) -> ClockStep {
+    ClockStep {
+        offset_micros: reader.get_offset_micros(),
+        since: Timestamp::from_unix_micros(reader.get_since_unix_micros()),
+        earliest: Timestamp::from_unix_micros(reader.get_earliest_unix_micros()),
+        latest: Timestamp::from_unix_micros(reader.get_latest_unix_micros()),
+        is_initial: reader.get_is_initial(),
+    }
 }

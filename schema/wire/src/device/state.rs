@@ -1,14 +1,13 @@
 //! Conversions of the live state of a device.
 
 use schema_types::device::DeviceState;
-use schema_types::ids::EntityId;
-use schema_types::time::Timestamp;
 
-use super::event::{optional_number, read_patient_change, write_patient_change};
-use crate::common::clinical::{read_resource_entry, write_resource_entry};
-use crate::common::{
-    optional_instant, put_instant, put_list, read_entity, read_list, read_map, write_entity,
+use super::event::{
+    optional_number, read_clock_step, read_past_association, read_patient_change, write_clock_step,
+    write_past_association, write_patient_change,
 };
+use crate::common::clinical::{read_resource_entry, write_resource_entry};
+use crate::common::{optional_instant, put_instant, put_list, read_list, read_map};
 use crate::device_capnp as wire;
 use crate::error::WireError;
 
@@ -32,12 +31,16 @@ pub(super) fn write_state(mut builder: wire::device_state::Builder<'_>, state: &
         builder.reborrow().init_battery().set_percent(percent);
     }
     put_list!(builder.init_resources, &state.resources, write_resource_entry);
+    if let Some(step) = &state.clock_step {
+        write_clock_step(builder.init_clock_step(), step);
+    }
 }
 
 pub(super) fn read_state(reader: wire::device_state::Reader<'_>) -> Result<DeviceState, WireError> {
     use wire::device_state::{battery, last_received_at, last_sequence, silent_since};
     let association =
         reader.has_association().then(|| read_patient_change(reader.get_association()?));
+    let clock_step = reader.has_clock_step().then(|| reader.get_clock_step());
     let number = reader.get_last_sequence();
     let percent = reader.get_battery();
     let last_received = reader.get_last_received_at();
@@ -66,27 +69,11 @@ pub(super) fn read_state(reader: wire::device_state::Reader<'_>) -> Result<Devic
             "battery charge"
         ),
         resources: read_map(reader.get_resources(), read_resource_entry, "resource")?,
+        clock_step: clock_step.transpose()?.map(read_clock_step),
     })
 }
 
 fn write_gap(mut builder: wire::gap::Builder<'_>, (first, last): &(u64, u64)) {
     builder.set_first(*first);
     builder.set_last(*last);
-}
-
-fn write_past_association(
-    mut builder: wire::past_association::Builder<'_>,
-    (patient, from, to): &(EntityId, Timestamp, Timestamp),
-) {
-    write_entity(builder.reborrow().init_patient(), patient);
-    builder.set_from_unix_micros(from.unix_micros());
-    builder.set_to_unix_micros(to.unix_micros());
-}
-
-fn read_past_association(
-    reader: wire::past_association::Reader<'_>,
-) -> Result<(EntityId, Timestamp, Timestamp), WireError> {
-    let from = Timestamp::from_unix_micros(reader.get_from_unix_micros());
-    let to = Timestamp::from_unix_micros(reader.get_to_unix_micros());
-    Ok((read_entity(reader.get_patient())?, from, to))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::Entity;
 use actors_device::Device;
+use actors_device::state::measured_at;
 use schema_types::device::{DeviceEvent, DeviceState};
 use schema_types::ids::{EntityId, ObservationId};
 use schema_types::patient::{AlertCondition, PatientEvent};
@@ -69,11 +70,26 @@ fn check_values(judge: &mut PropertyFindings, evidence: &Evidence) {
             let detail = format!("{patient:?} has a value of {device:?} {count} times");
             judge.violate("ONCE-1", None, detail);
         }
-        if count == 0 && *is_taken {
+        if count == 0 && *is_taken && !follows_discharge(evidence, device, *effective_at) {
             let detail = format!("{patient:?} lacks a value that {device:?} was told is taken");
             judge.violate("DEV-4", None, detail);
         }
     }
+}
+
+/// Whether a notice of a discharge or death had ended the device's association by a time (DEV-9).
+fn follows_discharge(evidence: &Evidence, device: &EntityId, at: Timestamp) -> bool {
+    let mut state = DeviceState::default();
+    let mut is_ended_by_notice = false;
+    for row in evidence.durable.journals.get(device).into_iter().flatten() {
+        let Events::Device(events) = &row.events else { continue };
+        let was_associated = measured_at(&state, at).is_some();
+        events.iter().for_each(|event| Device::evolve(&mut state, event));
+        if was_associated != measured_at(&state, at).is_some() {
+            is_ended_by_notice = was_associated && row.source.as_str().starts_with("outbox:");
+        }
+    }
+    is_ended_by_notice
 }
 
 fn check_silence(judge: &mut PropertyFindings, evidence: &Evidence) {

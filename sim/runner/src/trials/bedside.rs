@@ -50,6 +50,12 @@ impl Bedside {
         (Self { device, patient, waiting, last, serial, batches, clock_offset_micros }, interval)
     }
 
+    /// The empty first batch of a device with a slow clock. Without it the first values count as a
+    /// backlog until the runtime dates them again, and this trial has no runtime.
+    pub(super) fn power_on(&mut self, now: Timestamp) -> Option<Command> {
+        (self.clock_offset_micros < 0).then(|| self.send(now))
+    }
+
     /// What the device is asked next, if anything, and what it has measured for that.
     pub(super) fn next(&mut self, rng: &SeededRng, now: Timestamp) -> Option<Command> {
         match rng.below(16) {

@@ -152,6 +152,9 @@ impl TrialWard {
         let mut asker = RequestGenerator::new("w", patients, true);
         let (mut bedside, interval) = Bedside::new(&self.rng, "monitor");
         self.ask::<Device>(&bedside.device, "ward", interval);
+        if let Some(heartbeat) = bedside.power_on(self.now) {
+            self.ask::<Device>(&bedside.device, "ward", heartbeat);
+        }
         let (mut spare, interval) = Bedside::new(&self.rng, "spare");
         let (spare_at, is_set_up_last) = (self.rng.below(2 * STEPS), self.rng.below(2) == 0);
         if !is_set_up_last {

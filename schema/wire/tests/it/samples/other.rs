@@ -69,6 +69,7 @@ pub(crate) fn device_states() -> Vec<Named<DeviceState>> {
         silent_since: Some(at(600)),
         battery_percent: Some(87),
         resources: BTreeMap::from([(deleted_meta().key, deleted_meta())]),
+        clock_step: None,
     };
     vec![("device-state-empty", DeviceState::default()), ("device-state-full", full)]
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use schema_types::device::{DeviceEvent, DeviceNotice, DeviceState, SampleSummary};
+use schema_types::device::{
+    ClockStep, DeviceEvent, DeviceNotice, DeviceState, Reattribution, SampleSummary,
+};
 use schema_types::facility::{
     BedKey, BedStatus, FacilityEvent, FacilityNotice, FacilityState, Stay,
 };
@@ -23,8 +25,18 @@ impl Tape {
         }
     }
 
+    fn clock_step(&mut self) -> ClockStep {
+        ClockStep {
+            offset_micros: self.i64(),
+            since: self.time(),
+            earliest: self.time(),
+            latest: self.time(),
+            is_initial: self.flag(),
+        }
+    }
+
     pub(crate) fn device_event(&mut self) -> DeviceEvent {
-        match self.byte() % 8 {
+        match self.byte() % 11 {
             0 => DeviceEvent::WentSilent { at: self.time() },
             1 => DeviceEvent::SpokeAgain { at: self.time() },
             2 => DeviceEvent::SamplesReceived {
@@ -38,6 +50,14 @@ impl Tape {
             4 => DeviceEvent::Associated { patient: self.entity(), at: self.time() },
             5 => DeviceEvent::Dissociated { patient: self.entity(), at: self.time() },
             6 => DeviceEvent::IntervalSet { interval_micros: self.i64() },
+            7 => DeviceEvent::AssociationsCorrected {
+                association: self.option(|tape| (tape.entity(), tape.time())),
+                past_associations: self.list(|tape| (tape.entity(), tape.time(), tape.time())),
+            },
+            8 => DeviceEvent::ClockStepNoted { step: self.option(Self::clock_step) },
+            9 => {
+                DeviceEvent::ValuesReattributed { holder: self.entity(), count: self.byte().into() }
+            }
             _ => DeviceEvent::ResourceStored { meta: self.resource_meta() },
         }
     }
@@ -57,11 +77,27 @@ impl Tape {
             silent_since: self.option(Self::time),
             battery_percent: self.option(Self::byte),
             resources: self.map(Self::resource_entry),
+            clock_step: self.option(Self::clock_step),
         }
     }
 
     pub(crate) fn device_notice(&mut self) -> DeviceNotice {
-        DeviceNotice::SamplesSeen { patient: self.entity(), summary: self.summary() }
+        match self.byte() % 3 {
+            0 => DeviceNotice::SamplesSeen { patient: self.entity(), summary: self.summary() },
+            1 => DeviceNotice::AssociationEnded {
+                patient: self.entity(),
+                since: self.time(),
+                at: self.time(),
+            },
+            _ => DeviceNotice::Reattribute(Reattribution {
+                holder: self.entity(),
+                from: self.time(),
+                to: self.time(),
+                recorded_since: self.time(),
+                shift_micros: self.i64(),
+                before_sequence: self.u64(),
+            }),
+        }
     }
 
     fn stay(&mut self) -> Stay {

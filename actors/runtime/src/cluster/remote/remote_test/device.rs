@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use actors_device::command::*;
-use schema_types::device::{DeviceNotice, DeviceState, SampleSummary};
+use schema_types::device::{ClockStep, DeviceNotice, DeviceState, Reattribution, SampleSummary};
 use schema_types::ids::EntityKind;
 
 use super::words::{Seed, assert_covers};
@@ -36,7 +36,20 @@ pub(super) fn commands(seed: &Seed) -> Vec<Command> {
         Read::Resources { .. },
     );
     let seen = DeviceNotice::SamplesSeen { patient: patient.clone(), summary: summary.clone() };
+    let ended = DeviceNotice::AssociationEnded { patient: patient.clone(), since: at, at };
+    let scope = Reattribution {
+        holder: patient.clone(),
+        from: at,
+        to: at,
+        recorded_since: at,
+        shift_micros: seed.signed,
+        before_sequence: seed.number,
+    };
+    let (observations, next) = (seed.observations(), seed.maybe(seed.number));
     let mut commands = vec![
+        Command::Notice(ended),
+        Command::Notice(DeviceNotice::Reattribute(scope.clone())),
+        Command::Reattribute(Box::new(StoredValues { scope, observations, next })),
         Command::RecordSamples { summary, observations: seed.observations() },
         Command::Associate { patient, at },
         Command::Dissociate { at },
@@ -54,6 +67,9 @@ pub(super) fn commands(seed: &Seed) -> Vec<Command> {
         Command::SetInterval { .. },
         Command::StoreResources { .. },
         Command::Notice(DeviceNotice::SamplesSeen { .. }),
+        Command::Notice(DeviceNotice::AssociationEnded { .. }),
+        Command::Notice(DeviceNotice::Reattribute(_)),
+        Command::Reattribute(_),
         Command::Timer(Timer::Silence { .. }),
         Command::Read(_),
     );
@@ -119,5 +135,12 @@ fn state(seed: &Seed) -> DeviceState {
         silent_since: seed.maybe(at),
         battery_percent: seed.maybe(5),
         resources: BTreeMap::from([(seed.key(), seed.meta())]),
+        clock_step: seed.maybe(ClockStep {
+            offset_micros: seed.signed,
+            since: at,
+            earliest: at,
+            latest: at,
+            is_initial: seed.flag,
+        }),
     }
 }

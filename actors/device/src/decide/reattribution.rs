@@ -1,0 +1,127 @@
+//! Reattribution of stored values after an association or the clock was corrected (DEV-8).
+//!
+//! The device stores no patient's values, so it sends itself one notice for each entity that may
+//! hold affected ones. The runtime delivers the notice with a page of that entity's values, and the
+//! device routes them again by its current associations. Every step commits with the removal of its
+//! notice, so the move survives a restart and has one effect (ONCE-1).
+
+use std::collections::BTreeSet;
+
+use actors_core::{AuditNote, Context, Decision, Effect, Notice};
+use schema_types::audit::AuditAction;
+use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, ResultDetails};
+use schema_types::device::{ClockStep, DeviceNotice, Reattribution, moved_observation_id};
+use schema_types::ids::EntityId;
+use schema_types::time::Timestamp;
+
+use super::routing::Deliveries;
+use crate::Device;
+use crate::command::{Reply, StoredValues};
+use crate::event::Event;
+use crate::limits::CLOCK_STEP_MICROS;
+use crate::state::{State, measured_at};
+
+/// Requests the values of a period that belong to `owner` from now on; `None` is the device itself.
+/// `state` is the state before the change.
+pub(super) fn after_association(
+    state: &State,
+    context: &Context<'_>,
+    (from, to): (Timestamp, Timestamp),
+    owner: Option<&EntityId>,
+) -> Vec<Effect> {
+    if state.last_received_at.is_none_or(|received_at| received_at < from) {
+        return Vec::new();
+    }
+    let recorded_since = from.plus_micros(-CLOCK_STEP_MICROS);
+    let others = holders(state, (from, to)).into_iter().filter(|holder| *holder != owner);
+    others.map(|holder| first_request(context, holder, (from, to), (recorded_since, 0))).collect()
+}
+
+/// Requests the values that were dated by the former clock offset while `step` was pending.
+pub(super) fn after_clock_step(
+    state: &State,
+    context: &Context<'_>,
+    step: &ClockStep,
+    offset_micros: i64,
+) -> Vec<Effect> {
+    let period = (step.earliest, step.latest.plus_micros(1));
+    let shift = (step.since, state.clock_offset_micros.saturating_sub(offset_micros));
+    let holders = holders(state, period).into_iter();
+    holders.map(|holder| first_request(context, holder, period, shift)).collect()
+}
+
+/// The owners of the instants of a period; `None` is the device itself.
+fn holders(state: &State, (from, to): (Timestamp, Timestamp)) -> BTreeSet<Option<&EntityId>> {
+    let past = state.past_associations.iter().flat_map(|(_, start, end)| [*start, *end]);
+    let changes = past.chain(state.association.iter().map(|(_, since)| *since));
+    let instants = changes.filter(|at| (from..to).contains(at)).chain([from]);
+    instants.map(|at| measured_at(state, at)).collect()
+}
+
+fn first_request(
+    context: &Context<'_>,
+    holder: Option<&EntityId>,
+    (from, to): (Timestamp, Timestamp),
+    (recorded_since, shift_micros): (Timestamp, i64),
+) -> Effect {
+    let holder = holder.unwrap_or(context.entity).clone();
+    let before_sequence = u64::MAX;
+    request(
+        context,
+        Reattribution { holder, from, to, recorded_since, shift_micros, before_sequence },
+    )
+}
+
+fn request(context: &Context<'_>, scope: Reattribution) -> Effect {
+    let notice = Notice::Device(DeviceNotice::Reattribute(scope));
+    Effect::Send { to: context.entity.clone(), notice }
+}
+
+pub(super) fn decide_reattribute(
+    state: &State,
+    context: &Context<'_>,
+    values: StoredValues,
+) -> Decision<Device> {
+    let StoredValues { scope, observations, next } = values;
+    let holder = Some(&scope.holder).filter(|holder| *holder != context.entity);
+    let (mut deliveries, mut count) = (Deliveries::default(), 0_u32);
+    for mut observation in observations {
+        let effective_at = observation.effective_at.plus_micros(scope.shift_micros);
+        let owner = measured_at(state, effective_at);
+        if owner != holder {
+            deliveries.add(holder, withdrawn(&observation));
+            observation.id = moved_observation_id(&observation.id, owner.unwrap_or(context.entity));
+        } else if scope.shift_micros == 0 {
+            continue;
+        }
+        observation.effective_at = effective_at;
+        deliveries.add(owner, observation);
+        count = count.saturating_add(1);
+    }
+    let mut effects = deliveries.into_effects(context);
+    if let Some(before_sequence) = next {
+        effects.push(request(context, Reattribution { before_sequence, ..scope.clone() }));
+    }
+    let event = Event::ValuesReattributed { holder: scope.holder, count };
+    let events = if effects.is_empty() { Vec::new() } else { vec![event] };
+    let audit = AuditNote::new(AuditAction::Update, "device-reattribute");
+    Decision { events, effects, reply: Reply::Done, audit }
+}
+
+/// The version that stays with the former holder: entered in error, without the value.
+fn withdrawn(observation: &Observation) -> Observation {
+    Observation {
+        id: observation.id.clone(),
+        code: observation.code.clone(),
+        category: observation.category.clone(),
+        value: ObservationValue::Absent("misfiled".to_owned()),
+        measured: None,
+        effective_at: observation.effective_at,
+        status: ObservationStatus::Withdrawn,
+        device: observation.device.clone(),
+        encounter: None,
+        provenance: observation.provenance.clone(),
+        issues: Vec::new(),
+        details: ResultDetails::default(),
+    }
+}

@@ -1,0 +1,116 @@
+//! Discharge and death end the patient's device associations at the time of the event (PAT-14). The
+//! device owns the association: it ends it on a notice, and confirms that with one of its own.
+//!
+//! The survivor of a merge decides for all its records, since only it has all their stays.
+
+use std::collections::BTreeMap;
+
+use actors_core::Notice;
+use schema_types::clinical::EncounterClass;
+use schema_types::device::DeviceNotice;
+use schema_types::ids::EntityId;
+use schema_types::patient::{DECEASED_AT_UNKNOWN, Encounter, EncounterStatus, Link};
+use schema_types::time::Timestamp;
+
+use super::draft::Draft;
+use crate::evolve::stay_of;
+use crate::limits::{CLOCK_AHEAD_MICROS, DEVICE_BEFORE_STAY_MICROS_MAX, STAY_GAP_MICROS_MAX};
+
+/// The part of a stay that decides about devices.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Stay {
+    status: EncounterStatus,
+    class: EncounterClass,
+    started_at: Option<Timestamp>,
+    ended_at: Option<Timestamp>,
+}
+
+impl Stay {
+    const fn of(stay: &Encounter) -> Self {
+        let Encounter { status, class, started_at, ended_at, .. } = *stay;
+        Self { status, class, started_at, ended_at }
+    }
+
+    /// Whether a device that was associated at `since` belongs to this stay.
+    fn includes(&self, since: Timestamp) -> bool {
+        let lead_micros = match self.class {
+            EncounterClass::Inpatient | EncounterClass::Emergency | EncounterClass::Unknown => {
+                DEVICE_BEFORE_STAY_MICROS_MAX
+            }
+            EncounterClass::Outpatient => STAY_GAP_MICROS_MAX,
+            EncounterClass::PreAdmission | EncounterClass::Virtual => return false,
+        };
+        self.started_at.is_none_or(|start| start.micros_since(since) <= lead_micros)
+    }
+
+    /// Whether the patient is still in hospital under this stay after `other` ended at `at`.
+    fn continues(&self, other: &Self, at: Timestamp) -> bool {
+        let is_later = match self.status {
+            EncounterStatus::Open => true,
+            EncounterStatus::Discharged => self.ended_at.is_some_and(|end| end > at),
+            EncounterStatus::Planned | EncounterStatus::Cancelled => false,
+        };
+        let is_in_hospital = match self.class {
+            EncounterClass::Inpatient => true,
+            // Emergency visits are often left open after the admission that followed them.
+            EncounterClass::Emergency => other.class != EncounterClass::Inpatient,
+            EncounterClass::Unknown
+            | EncounterClass::Outpatient
+            | EncounterClass::PreAdmission
+            | EncounterClass::Virtual => false,
+        };
+        let follows = |start: Timestamp| start.micros_since(at) <= STAY_GAP_MICROS_MAX;
+        is_later && is_in_hospital && self.started_at.is_some_and(follows)
+    }
+}
+
+fn stays<'a>(
+    own: impl Iterator<Item = &'a Encounter>,
+    links: &BTreeMap<EntityId, Link>,
+) -> Vec<Stay> {
+    let merged = links.values().flat_map(|link| link.stays.values());
+    own.map(Stay::of).chain(merged.map(|movements| Stay::of(&stay_of(movements.clone())))).collect()
+}
+
+/// Notifies each device whose association is over by what this command recorded: a discharge, a
+/// death, or an association that was entered after one of them.
+pub(super) fn end_associations(draft: &mut Draft<'_>) {
+    let (this, base) = (draft.context.entity, draft.base);
+    let own = draft.devices().iter().map(|(device, since)| (this, device, *since));
+    let merged = draft.links().iter().flat_map(|(record, link)| {
+        link.devices.iter().map(move |(device, since)| (record, device, *since))
+    });
+    let associations: Vec<_> = own.chain(merged).collect();
+    if associations.is_empty() {
+        return;
+    }
+    let before = stays(base.encounters.values().map(Box::as_ref), &base.links);
+    let stays = stays(draft.encounters().into_iter().map(|(_, stay)| stay), draft.links());
+    let died_at = draft.demographics().deceased_at.value;
+    let is_death_new = died_at != base.demographics.deceased_at.value;
+    let now = draft.context.now;
+    let mut notices = Vec::new();
+    for (patient, device, since) in associations {
+        let devices = base.links.get(patient).map_or(&base.devices, |link| &link.devices);
+        let is_new = devices.get(device) != Some(&since);
+        let discharges = stays.iter().filter_map(|stay| {
+            let at = stay.ended_at.filter(|_| stay.status == EncounterStatus::Discharged)?;
+            // ADT times are often rounded down to the minute.
+            let applies = match before.contains(stay) {
+                true => is_new && at > since,
+                false => since.micros_since(at) <= CLOCK_AHEAD_MICROS,
+            };
+            let is_continued = || stays.iter().any(|other| other.continues(stay, at));
+            (applies && stay.includes(since) && !is_continued()).then_some(at)
+        });
+        let death = died_at.filter(|at| is_death_new || is_new && *at > since);
+        let death = death.map(|at| if at == DECEASED_AT_UNKNOWN { now } else { at });
+        if let Some(at) = discharges.chain(death).min() {
+            let (patient, at) = (patient.clone(), at.min(now));
+            notices.push((device.clone(), DeviceNotice::AssociationEnded { patient, since, at }));
+        }
+    }
+    for (device, notice) in notices {
+        draft.send(&device, Notice::Device(notice));
+    }
+}
