@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "Systems are connected and no HL7 v2 message came for half an hour"
           runbook: deploy/runbooks/README.md
+      - alert: MedullaFeedStalled
+        expr: medulla_feeds_stalled > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} feeds of {{ $labels.instance }} are stalled; the console says why"
+          runbook: deploy/runbooks/errors/MED-NODE-018.md
       - alert: MedullaAuditFeedStuck
         expr: increase(medulla_audit_feed_failures_total[15m]) > 0 unless increase(medulla_audit_feed_records_total[15m]) > 0
         for: 15m

@@ -94,3 +94,15 @@ tests:
             exp_annotations:
               summary: "3 messages could not be taken and wait: `medulla quarantine list`"
               runbook: deploy/runbooks/README.md
+  - name: a stalled feed pages
+    interval: 15s
+    input_series:
+      - { series: 'medulla_feeds_stalled{job="medulla",instance="a"}', values: '1x20' }
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MedullaFeedStalled
+        exp_alerts:
+          - exp_labels: { severity: page, job: medulla, instance: a }
+            exp_annotations:
+              summary: 1 feeds of a are stalled; the console says why
+              runbook: deploy/runbooks/errors/MED-NODE-018.md

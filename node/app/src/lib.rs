@@ -36,6 +36,8 @@ pub use error::NodeError;
 pub use foundation::enrol;
 pub use lake::LakeConfig;
 pub use layout::DirectoryKind;
+pub use node_ingest::error::status_of;
+pub use node_ingest::feed_health;
 pub use node_ingest::http::ProcessingRegister;
 pub use node_ingest::http::proxies::Network;
 pub use node_ingest::outbound::{RECEIVERS_MAX, Receiver, Wanted};

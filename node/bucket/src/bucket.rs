@@ -21,6 +21,7 @@ use crate::limits::{
     PART_BYTES, PARTS_AT_ONCE_MAX, PAUSE_MS, PAUSE_SECONDS_MAX, REPEATING_SECONDS_MAX,
 };
 use crate::line::{Line, StoreConfig};
+use crate::listing::{is_marked, to_display};
 use crate::place::Place;
 
 /// An object as a list has it.
@@ -34,6 +35,15 @@ pub struct Entry {
     pub written_at_ms: i64,
     /// What the store names this content by; empty: it does not.
     pub tag: String,
+}
+
+/// The objects directly below a prefix.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Listing {
+    /// Those that can be read, by name.
+    pub entries: Vec<Entry>,
+    /// Names of objects and folders that cannot be addressed, with `?` at each fault.
+    pub unaddressable: Vec<String>,
 }
 
 /// What a store did with an object that it has now.
@@ -213,19 +223,36 @@ impl Bucket {
     /// The objects directly below the prefix, by name; not those with a slash in their name.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// [`BucketError`]; [`BucketError::Name`] when one of them cannot be addressed.
     pub async fn list(&self) -> Result<Vec<Entry>, BucketError> {
+        let Listing { entries, unaddressable } = self.listing().await?;
+        if unaddressable.is_empty() { Ok(entries) } else { Err(BucketError::Name) }
+    }
+
+    /// The same, with the names that cannot be addressed apart from the others.
+    ///
+    /// # Errors
+    /// [`BucketError`].
+    pub async fn listing(&self) -> Result<Listing, BucketError> {
         let found = self.store.list_with_delimiter(self.place.above().as_ref()).await?;
-        Ok(self.entries(found.objects))
+        let objects = found.objects.iter().map(|one| &one.location);
+        let names =
+            objects.chain(&found.common_prefixes).filter_map(|path| self.place.own_part(path));
+        let unaddressable = names.filter(|name| is_marked(name)).map(to_display).collect();
+        let mut entries = self.entries(found.objects);
+        entries.retain(|entry| !is_marked(&entry.name));
+        Ok(Listing { entries, unaddressable })
     }
 
     /// All objects below the prefix, by name.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// [`BucketError`]; [`BucketError::Name`] when one of them cannot be addressed.
     pub async fn list_all(&self) -> Result<Vec<Entry>, BucketError> {
         let found = self.store.list(self.place.above().as_ref()).try_collect().await?;
-        Ok(self.entries(found))
+        let entries = self.entries(found);
+        let is_complete = !entries.iter().any(|entry| is_marked(&entry.name));
+        if is_complete { Ok(entries) } else { Err(BucketError::Name) }
     }
 
     fn entries(&self, found: Vec<ObjectMeta>) -> Vec<Entry> {

@@ -12,9 +12,10 @@ mod bucket;
 mod error;
 pub mod limits;
 mod line;
+mod listing;
 mod place;
 
-pub use bucket::{Bucket, Entry, Written};
+pub use bucket::{Bucket, Entry, Listing, Written};
 pub use error::BucketError;
 pub use line::{Patience, Secret, StoreConfig};
 pub use place::{NotAPlace, Place};

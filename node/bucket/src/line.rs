@@ -30,6 +30,7 @@ use tower::Service;
 
 use crate::error::BucketError;
 use crate::limits::{ANSWER_SECONDS_MAX, CONNECT_SECONDS_MAX, REPEATS_MAX, SILENCE_SECONDS_MAX};
+use crate::listing::mark_keys;
 
 /// A text that nothing prints.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -190,6 +191,7 @@ impl HttpService for Line {
         if request.uri().authority().is_none_or(|asked| asked.as_str() != &*self.authority) {
             return Err(HttpError::new(HttpErrorKind::Unknown, NoAnswer::Elsewhere));
         }
+        let is_listing = request.uri().query().is_some_and(|query| query.contains("list-type=2"));
         let answered = timeout(self.patience.answer, self.client.request(request)).await;
         let late = |_| HttpError::new(HttpErrorKind::Timeout, NoAnswer::Late);
         let answer = answered.map_err(late)?.map_err(|error| {
@@ -198,9 +200,16 @@ impl HttpService for Line {
             HttpError::new(kind, NoAnswer::Broken)
         })?;
         let silence = self.patience.silence;
-        Ok(answer.map(|body| {
+        let answer = answer.map(|body| {
             HttpResponseBody::new(Timed { body, silence, waiting: Box::pin(sleep(silence)) })
-        }))
+        });
+        if !is_listing || !answer.status().is_success() {
+            return Ok(answer);
+        }
+        let (mut head, body) = answer.into_parts();
+        head.headers.remove(hyper::header::CONTENT_LENGTH);
+        let marked = mark_keys(&String::from_utf8_lossy(&body.bytes().await?));
+        Ok(HttpResponse::from_parts(head, Bytes::from(marked).into()))
     }
 }
 

@@ -153,7 +153,24 @@ impl PageFrame {
 /// The counts as parts of a page that is live.
 pub(crate) async fn live_counts(visit: &Visit) -> String {
     let waiting = visit.api.get::<Waiting>("/api/v1/waiting").await.ok();
-    counts(waiting.as_ref()).into_iter().map(|(_, count)| count.into_string()).collect()
+    let counts = counts(waiting.as_ref()).into_iter().map(|(_, count)| count);
+    counts.chain([stalled_feeds(waiting.as_ref())]).map(Markup::into_string).collect()
+}
+
+/// The notice on every page while a feed is stalled: values may be missing from any chart.
+fn stalled_feeds(waiting: Option<&Waiting>) -> Markup {
+    let content = html! {
+        @for stalled in waiting.iter().flat_map(|waiting| &waiting.stalled_feeds) {
+            div."note crit" role="alert" {
+                (sign("warn"))
+                div {
+                    b { "Feed stalled: " bdi { (stalled.feed) } ". " } "Recent data may be missing."
+                    @if let Some(reason) = &stalled.reason { " MED-NODE-018: " (reason) }
+                }
+            }
+        }
+    };
+    part("stalled-feeds", content)
 }
 
 /// The counts beside the entries; they change with the page.
@@ -228,12 +245,14 @@ pub(crate) fn framed(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
                 data-ends=[until.map(|until| until * 1_000)] data-last[is_last] {
                 (SIGNS)
                 @if page.at == WALL {
+                    (stalled_feeds(frame.waiting.as_ref()))
                     main.wall id="main" { (page.main) }
                 } @else {
                     a.skip href="#main" { "Skip to content" }
                     (navigation(visit, page.at, frame))
                     div {
                         (top(visit, page, frame))
+                        (stalled_feeds(frame.waiting.as_ref()))
                         main id="main" { (page.main) }
                     }
                 }

@@ -19,6 +19,7 @@ mod duplicates;
 mod emergencies;
 mod explain;
 mod facilities;
+mod feeds;
 mod files;
 mod forecast;
 mod governance;
@@ -134,6 +135,7 @@ fn other_routes() -> Router<Arc<App>> {
             "/api/v1/facilities/{facility}/call-lists",
             get(calls::get_lists).post(calls::post_list),
         )
+        .route("/api/v1/feeds", post(feeds::post_report))
         .route("/api/v1/devices/{device}", get(devices::get_device))
         .route("/api/v1/devices/{device}/associate", post(devices::post_associate))
         .route("/api/v1/devices/{device}/dissociate", post(devices::post_dissociate))

@@ -10,6 +10,7 @@
 //! | `foreign` | takes files of other formats: documents, claims, images, measurements |
 //! | `resources` | FHIR resources for other services of the node |
 //! | `device_feed` | takes what devices measure, whatever gateway it comes by |
+//! | `feed_health` | which feeds are stalled, for metrics and the console |
 //! | `subscriptions` | tells other systems what happened, as FHIR has it |
 //! | `outbound` | sends HL7 v2 to other systems |
 //! | `identity`, `duplicates`, `joining` | whose record it is, and which records are one |
@@ -29,6 +30,7 @@ pub mod device_feed;
 mod duplicates;
 pub mod error;
 pub mod feed;
+pub mod feed_health;
 mod fhir;
 pub mod foreign;
 pub mod gateway;

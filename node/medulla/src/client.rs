@@ -2,6 +2,7 @@
 
 pub(crate) mod delivery;
 pub(crate) mod events;
+pub(crate) mod feed_health;
 pub(crate) mod http;
 pub(crate) mod mllp;
 pub(crate) mod remote;

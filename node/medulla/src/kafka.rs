@@ -44,6 +44,8 @@ fn client(brokers: &str) -> ClientConfig {
 fn producer(brokers: &str) -> Result<rdkafka::producer::FutureProducer, Failure> {
     let mut config = client(brokers);
     config.set("enable.idempotence", "true").set("message.timeout.ms", "30000");
+    // The broker's limit decides, so that what it delivered can be written to another topic.
+    config.set("message.max.bytes", "1000000000");
     config.create().map_err(|error| failed(&error))
 }
 

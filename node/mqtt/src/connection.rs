@@ -3,12 +3,18 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
+use bytes::BytesMut;
 use node_client::tls::{TlsConfig, shake_hands};
 use node_env::Network;
 use node_env::net::BoxedDuplex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::packet_limit::PacketLimit;
+
+/// Bytes of one read from the socket.
+const READ_BYTES: usize = 16 * 1024;
 
 /// Connects to `host:port`.
 ///
@@ -23,26 +29,44 @@ pub(crate) async fn connect(
         Some(tls) => shake_hands(tls, &address, stream).await?,
         None => Box::new(stream),
     };
-    Ok(Connection(Mutex::new(stream)))
+    let (limit, ready) = (PacketLimit::default(), BytesMut::new());
+    Ok(Connection { stream: Mutex::new(stream), limit, ready })
 }
 
 /// A stream that can be shared, as the client of MQTT asks; it has one user all the same, so the
 /// lock is never waited for.
-pub(crate) struct Connection(Mutex<BoxedDuplex>);
+pub(crate) struct Connection {
+    stream: Mutex<BoxedDuplex>,
+    limit: PacketLimit,
+    /// Received bytes that the client has not read yet.
+    ready: BytesMut,
+}
 
 impl Connection {
     fn stream(self: Pin<&mut Self>) -> Pin<&mut BoxedDuplex> {
-        Pin::new(self.get_mut().0.get_mut().unwrap_or_else(PoisonError::into_inner))
+        Pin::new(self.get_mut().stream.get_mut().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 impl AsyncRead for Connection {
     fn poll_read(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.stream().poll_read(context, buffer)
+        while self.ready.is_empty() {
+            let mut space = [0; READ_BYTES];
+            let mut input = ReadBuf::new(&mut space);
+            ready!(self.as_mut().stream().poll_read(context, &mut input))?;
+            if input.filled().is_empty() {
+                break;
+            }
+            let Self { limit, ready, .. } = &mut *self;
+            limit.push(input.filled(), ready);
+        }
+        let length = self.ready.len().min(buffer.remaining());
+        buffer.put_slice(&self.ready.split_to(length));
+        Poll::Ready(Ok(()))
     }
 }
 

@@ -2,21 +2,28 @@
 //! device one after the other. Acknowledgements leave in the order of the messages, as MQTT asks.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::stream::{FuturesOrdered, StreamExt as _};
 use node_env::Network;
+use node_ingest::device_feed::Delay;
+use node_ingest::feed_health::{self, REPORT_SECONDS, TEXT_BYTES_MAX};
 use node_ingest::gateway::{Caller, Gateway};
-use rumqttc::{AckMode, AsyncClient, Event, EventLoop, MqttOptions, Packet, Publish, QoS};
+use rumqttc::{
+    AckMode, AsyncClient, Event, EventLoop, MqttOptions, Packet, Publish, QoS, SubscribeReasonCode,
+};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::SourceId;
 use schema_types::time::Timestamp;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::BrokerConfig;
 use crate::connection::connect;
+use crate::health::Health;
+use crate::packet_limit::CUT_PACKET_BYTES;
 use crate::work::{Fate, Message, Worker};
 
 /// Messages that are stored at the same time; those of one device never are.
@@ -25,8 +32,8 @@ const LANES: usize = 32;
 const LANE_MESSAGES_MAX: usize = 16;
 /// Messages that were received and are not acknowledged. With more the node stops to read.
 const UNSETTLED_MAX: usize = 256;
-/// Bytes of one message.
-const MESSAGE_BYTES_MAX: usize = 1 << 20;
+/// Bytes of those messages.
+const UNSETTLED_BYTES_MAX: usize = 2 * CUT_PACKET_BYTES;
 /// Seconds after which a silent connection is looked at.
 const KEEP_ALIVE_SECONDS: u16 = 30;
 /// Milliseconds before the broker is tried again, the first time and at most.
@@ -34,6 +41,10 @@ const PAUSE_MS: u64 = 250;
 const PAUSE_MS_MAX: u64 = 15_000;
 /// So long after a connection, a message that finds nothing before it did not wait at the broker.
 const CAUGHT_UP_MICROS: i64 = 1_000_000;
+/// So long after a connection, the broker's queue counts as drained even if the feed is never idle.
+const BACKLOG_MICROS_MAX: i64 = 120_000_000;
+/// The interval of health checks.
+const TICK: Duration = Duration::from_secs(1);
 
 /// What the feed of a broker counted.
 #[derive(Debug, Default)]
@@ -73,6 +84,7 @@ pub struct Feed {
     worker: Worker,
     network: Arc<dyn Network>,
     counters: Arc<FeedCounters>,
+    health: Mutex<Health>,
 }
 
 impl std::fmt::Debug for Feed {
@@ -83,8 +95,18 @@ impl std::fmt::Debug for Feed {
 
 /// A message on its way, and where its end is told.
 type Job = (Message, oneshot::Sender<Fate>);
-/// What the broker sent, when, and the number of the connection.
-type Received = (u64, Timestamp, Publish);
+
+/// A message from the broker.
+struct Received {
+    /// The number of the connection.
+    connection: u64,
+    /// Whether that connection resumed a session, for which the broker may have queued messages.
+    is_resumed: bool,
+    at: Timestamp,
+    publish: Publish,
+    /// Its share of [`UNSETTLED_BYTES_MAX`].
+    _bytes: OwnedSemaphorePermit,
+}
 
 /// Whether what comes waited at the broker while the node was away: then its time says nothing of
 /// the clock of its device.
@@ -100,7 +122,8 @@ impl Backlog {
         if connection != self.connection {
             *self = Self { connection, since: at, is_over: false };
         }
-        self.is_over |= is_alone && at.micros_since(self.since) > CAUGHT_UP_MICROS;
+        let needed_micros = if is_alone { CAUGHT_UP_MICROS } else { BACKLOG_MICROS_MAX };
+        self.is_over |= at.micros_since(self.since) > needed_micros;
         !self.is_over
     }
 }
@@ -120,21 +143,73 @@ impl Feed {
             ..Caller::unproven(format!("mqtt:{}", config.name), "TREAT")
         };
         let source = SourceId::new(config.name.clone());
-        Self { config, worker: Worker { gateway, caller, source }, network, counters }
+        let worker = Worker { gateway, caller, source };
+        Self { config, worker, network, counters, health: Mutex::default() }
     }
 
     /// Works until the node stops.
     pub async fn run(self, mut stopping: watch::Receiver<bool>) {
-        let Some((client, session)) = self.session() else {
-            tracing::error!(broker = %self.config.name, "the client id of the broker is empty");
-            return;
+        let session = self.session();
+        let client = session.as_ref().map(|(client, _)| client.clone());
+        let read = async {
+            let reason = match session {
+                Some((client, session)) => {
+                    let (sender, received) = mpsc::channel(LANE_MESSAGES_MAX);
+                    let connection = watch::Sender::new(0);
+                    tokio::select! {
+                        () = self.talk((&client, session), &connection, sender) => {}
+                        () = self.settle(&client, connection.subscribe(), received) => {}
+                    }
+                    "the feed ended by an internal error; restart the node"
+                }
+                None => "the client id is empty",
+            };
+            self.health().disconnected(reason.to_owned());
+            std::future::pending::<()>().await;
         };
-        let (sender, received) = mpsc::channel(LANE_MESSAGES_MAX);
-        let connection = watch::Sender::new(0);
         tokio::select! {
-            () = self.talk((&client, session), &connection, sender) => {}
-            () = self.settle(&client, connection.subscribe(), received) => {}
+            () = read => {}
+            () = self.monitor(client) => {}
             _ = stopping.wait_for(|stop| *stop) => {}
+        }
+    }
+
+    fn health(&self) -> MutexGuard<'_, Health> {
+        // It is consistent between statements.
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reports stalls and their end, and requests missing subscriptions again.
+    async fn monitor(&self, client: Option<AsyncClient>) {
+        let broker = &self.config.name;
+        let feed = format!("MQTT {broker}");
+        // `reported` starts unset, so that a stall from before a restart is cleared.
+        let (mut before, mut reported, mut age_ticks) = (None, None, 0);
+        loop {
+            tokio::time::sleep(TICK).await;
+            let mut stall = self.health().tick();
+            stall
+                .iter_mut()
+                .for_each(|text| text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX)));
+            let needs_subscription = self.health().needs_subscription();
+            if let Some(client) = client.as_ref().filter(|_| needs_subscription) {
+                self.subscribe(client);
+            }
+            match &stall {
+                _ if stall == before => {}
+                Some(reason) => {
+                    tracing::error!(code = %ErrorCode::FeedStalled, %broker, reason, "feed stalled");
+                }
+                None => tracing::info!(%broker, "feed resumed"),
+            }
+            before.clone_from(&stall);
+            age_ticks += 1;
+            if reported.as_ref() != Some(&stall) || stall.is_some() && age_ticks >= REPORT_SECONDS {
+                let report = feed_health::report(&self.worker.gateway, &feed, stall.as_deref());
+                // A report that was not stored is repeated at the next tick.
+                let is_stored = matches!(tokio::time::timeout(TICK, report).await, Ok(Ok(())));
+                (reported, age_ticks) = (is_stored.then_some(stall), 0);
+            }
         }
     }
 
@@ -144,7 +219,7 @@ impl Feed {
         let broker = (host.to_owned(), port.parse().unwrap_or(1_883));
         let mut options = MqttOptions::new(client_id, broker);
         options.set_keep_alive(KEEP_ALIVE_SECONDS).set_ack_mode(AckMode::Manual);
-        options.set_max_packet_size(MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX);
+        options.set_max_packet_size(CUT_PACKET_BYTES, CUT_PACKET_BYTES);
         options.try_set_clean_session(false).ok()?;
         if !credentials.0.is_empty() {
             options.set_credentials(credentials.0, credentials.1.into_bytes());
@@ -162,17 +237,30 @@ impl Feed {
         connection: &watch::Sender<u64>,
         received: mpsc::Sender<Received>,
     ) {
-        let (mut pause_ms, mut number) = (PAUSE_MS, 0);
+        let (mut pause_ms, mut number, mut is_resumed) = (PAUSE_MS, 0, false);
+        let budget = Arc::new(Semaphore::new(UNSETTLED_BYTES_MAX));
         loop {
             match session.poll().await {
-                Ok(Event::Incoming(Packet::ConnAck(_))) => {
+                Ok(Event::Incoming(Packet::ConnAck(accepted))) => {
                     (number, pause_ms) = (number + 1, PAUSE_MS);
+                    is_resumed = accepted.session_present;
                     connection.send_replace(number);
-                    self.subscribe(client).await;
+                    self.health().connected();
+                    self.subscribe(client);
+                }
+                Ok(Event::Incoming(Packet::SubAck(result))) => {
+                    let is_refused = result.return_codes.contains(&SubscribeReasonCode::Failure);
+                    self.counters.failed.fetch_add(is_refused.into(), Ordering::Relaxed);
+                    self.health().subscribed(!is_refused);
                 }
                 Ok(Event::Incoming(Packet::Publish(publish))) => {
                     let at = self.worker.gateway.runtime.now();
-                    if received.send((number, at, publish)).await.is_err() {
+                    let size = u32::try_from(publish.payload.len()).unwrap_or(u32::MAX);
+                    let Ok(_bytes) = Arc::clone(&budget).acquire_many_owned(size).await else {
+                        return;
+                    };
+                    let message = Received { connection: number, is_resumed, at, publish, _bytes };
+                    if received.send(message).await.is_err() {
                         return;
                     }
                 }
@@ -181,6 +269,7 @@ impl Feed {
                     self.counters.failed.fetch_add(1, Ordering::Relaxed);
                     let (broker, wait_ms) = (&self.config.name, pause_ms);
                     tracing::warn!(%broker, wait_ms, error = %error, "no connection to the broker");
+                    self.health().disconnected(error.to_string());
                     tokio::time::sleep(Duration::from_millis(pause_ms)).await;
                     pause_ms = (pause_ms * 2).min(PAUSE_MS_MAX);
                 }
@@ -189,10 +278,12 @@ impl Feed {
     }
 
     /// Subscribes at each connection: a broker may have lost its sessions, and topics may be new.
-    async fn subscribe(&self, client: &AsyncClient) {
+    /// A request that finds no room stays unconfirmed, and is repeated.
+    fn subscribe(&self, client: &AsyncClient) {
+        self.health().subscribing(self.config.topics.len());
         for topic in &self.config.topics {
-            if client.subscribe(topic.filter(), QoS::AtLeastOnce).await.is_err() {
-                tracing::error!(broker = %self.config.name, "a topic could not be subscribed to");
+            if client.try_subscribe(topic.filter(), QoS::AtLeastOnce).is_err() {
+                tracing::warn!(broker = %self.config.name, "a subscription will be retried");
             }
         }
     }
@@ -216,22 +307,25 @@ impl Feed {
         loop {
             tokio::select! {
                 came = received.recv(), if unsettled.len() < UNSETTLED_MAX => {
-                    let Some((number, at, publish)) = came else { return };
-                    let is_late = backlog.is_late(number, at, unsettled.is_empty());
-                    let message = self.message(&publish, (at, is_late));
+                    let Some(came) = came else { return };
+                    self.health().received();
+                    let is_late = backlog.is_late(came.connection, came.at, unsettled.is_empty());
+                    let message = self.message(&came.publish, (came.at, is_late && came.is_resumed));
                     let (settled, fate) = oneshot::channel();
                     let Some(lane) = senders.get(lane_of(&message)) else { return };
                     if lane.send((message, settled)).await.is_err() {
                         return;
                     }
-                    unsettled.push_back(async move { (number, publish, fate.await) });
+                    unsettled.push_back(async move { (came, fate.await) });
                 }
-                Some((number, publish, fate)) = unsettled.next() => {
+                Some((came, fate)) = unsettled.next() => {
                     let Ok(fate) = fate else { return };
                     self.counters.count(fate);
+                    self.health().settled(!unsettled.is_empty());
                     // After a break the broker sends what was not acknowledged again, under numbers
                     // that may be those of other messages.
-                    if *connection.borrow() == number && client.ack(&publish).await.is_err() {
+                    let is_current = *connection.borrow() == came.connection;
+                    if is_current && client.ack(&came.publish).await.is_err() {
                         return;
                     }
                 }
@@ -243,8 +337,15 @@ impl Feed {
         let topic = String::from_utf8_lossy(&publish.topic).into_owned();
         let device = self.config.topics.iter().find_map(|known| known.device(&topic)).flatten();
         let device = device.map(str::to_owned);
-        let is_late = is_late || publish.retain || publish.dup;
-        Message { device, payload: publish.payload.clone(), topic, at, is_late }
+        let delay = match (publish.retain, is_late || publish.dup) {
+            (true, _) => Delay::Retained,
+            (false, true) => Delay::Queued,
+            (false, false) => Delay::None,
+        };
+        // The length of the topic and the packet id have two bytes each.
+        let numbers = if publish.qos == QoS::AtMostOnce { 2 } else { 4 };
+        let is_cut = numbers + publish.topic.len() + publish.payload.len() == CUT_PACKET_BYTES;
+        Message { device, payload: publish.payload.clone(), topic, at, delay, is_cut }
     }
 }
 

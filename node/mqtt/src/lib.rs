@@ -6,11 +6,15 @@
 //! |---|---|
 //! | `topic` | which topics are read, and which device a topic names |
 //! | `connection` | the socket, with TLS |
+//! | `packet_limit` | bounds the size of a packet without ending the connection |
+//! | `health` | whether the feed is stalled |
 //! | `feed` | the session: subscribing, and acknowledging in order |
 //! | `work` | one message, until it is stored |
 
 mod connection;
 mod feed;
+mod health;
+mod packet_limit;
 mod topic;
 mod work;
 

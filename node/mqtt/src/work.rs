@@ -4,15 +4,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use node_ingest::arrivals::note_taken;
-use node_ingest::device_feed::{self, Came};
+use node_ingest::device_feed::{self, Delay, Received};
 use node_ingest::error::ApiError;
-use node_ingest::foreign::{self, ForeignFile};
 use node_ingest::gateway::{Caller, Gateway};
-use schema_drafts::Format;
-use schema_types::ids::SourceId;
+use node_ingest::limits::QUARANTINE_BYTES_MAX;
+use schema_drafts::LeftOut;
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::{MessageDigest, SourceId};
 use schema_types::time::Timestamp;
 use schema_wearable::messages;
 
+use crate::packet_limit::PACKET_BYTES_MAX;
+
+/// Bytes of a message that is read; a larger one is quarantined (LIM-1).
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
 /// The first and the longest pause before a message is tried again, milliseconds.
 const PAUSE_MS: u64 = 100;
 const PAUSE_MS_MAX: u64 = 10_000;
@@ -26,7 +31,9 @@ pub(crate) struct Message {
     /// When it came.
     pub(crate) at: Timestamp,
     /// Whether it waited at the broker.
-    pub(crate) is_late: bool,
+    pub(crate) delay: Delay,
+    /// Whether the end of the payload was dropped.
+    pub(crate) is_cut: bool,
 }
 
 /// What became of a message. There is no failure: it is tried until one of these is true.
@@ -49,51 +56,84 @@ pub(crate) struct Worker {
 impl Worker {
     /// Works until the message is durable: the broker has to keep it until then, and sends it again
     /// when the node ends before.
+    ///
+    /// The rate limit of a device does not apply here. Acknowledgements leave in order, so making
+    /// one device wait would stop all; its messages are stored one at a time instead.
     pub(crate) async fn store(&self, message: &Message) -> Fate {
-        let mut pause_ms = PAUSE_MS;
-        loop {
-            match self.turn(message).await {
-                Ok(fate) => return fate,
+        let Message { payload, device, at, delay, .. } = message;
+        if payload.len() > MESSAGE_BYTES_MAX {
+            return self.quarantine(message, &too_large(message)).await;
+        }
+        let batches = match messages::batches(payload, device.as_deref()) {
+            Ok(batches) => batches,
+            Err(refusal) => {
+                let reason = LeftOut::new(refusal.code, refusal.place, refusal.reason);
+                return self.quarantine(message, &reason).await;
+            }
+        };
+        let digest = MessageDigest::of(payload);
+        let mut received = Received { raw: payload.clone(), digest, at: *at, delay: *delay };
+        let (mut unread, mut fate) = (None, Fate::Repeated);
+        let Self { gateway, caller, source } = self;
+        for batch in &batches {
+            unread = unread.or_else(|| batch.first_unread().cloned());
+            let take = || device_feed::take_batch(gateway, caller, source, (batch, &received));
+            match retry(take, ApiError::concerns_content).await {
+                Ok(taken) => {
+                    received.raw = Bytes::new();
+                    fate = if taken.is_repeat { fate } else { Fate::Stored };
+                }
                 Err(error) => {
-                    tracing::debug!(code = %error.code, "a message of a device waits");
-                    let wait_ms = error.retry_after_ms.unwrap_or(pause_ms).min(PAUSE_MS_MAX);
-                    tokio::time::sleep(Duration::from_millis(wait_ms)).await;
-                    pause_ms = (pause_ms * 2).min(PAUSE_MS_MAX);
+                    unread = unread.or_else(|| Some(LeftOut::new(error.code, "", error.message)));
                 }
             }
         }
-    }
-
-    async fn turn(&self, message: &Message) -> Result<Fate, ApiError> {
-        let read = messages::message(&message.payload, message.device.as_deref());
-        let Ok(read) = read else { return self.keep(message).await };
-        let came = Came { at: message.at, is_late: message.is_late };
-        let batch = (&read, message.payload.clone(), came);
-        let taken = device_feed::take(&self.gateway, &self.caller, &self.source, batch).await;
-        match taken {
-            Err(error) if error.concerns_content() => self.keep(message).await,
-            Err(error) => Err(error),
-            Ok(taken) => {
-                note_taken(&self.gateway, &self.caller, (self.source.as_str(), "Observation"));
-                // A sensor that was off is no reason to keep the message.
-                Ok(if taken.is_repeat { Fate::Repeated } else { Fate::Stored })
-            }
+        if let Some(reason) = unread {
+            return self.quarantine(message, &reason).await;
         }
+        note_taken(gateway, caller, (source.as_str(), "Observation"));
+        fate
     }
 
-    /// Keeps what cannot be read; the file's way says again what is wrong with it.
-    async fn keep(&self, message: &Message) -> Result<Fate, ApiError> {
+    /// Quarantines a whole message. A replay skips the readings that are stored already.
+    async fn quarantine(&self, message: &Message, reason: &LeftOut) -> Fate {
         let Message { topic, device, payload, .. } = message;
-        let file = ForeignFile {
-            format: Format::DeviceMessages,
-            source: self.source.clone(),
-            bytes: messages::record(topic, device.as_deref(), payload).into(),
-            patient: None,
+        let recorded = Bytes::from(messages::record_verbatim(topic, device.as_deref(), payload));
+        // Escaping can make binary data several times as large.
+        let bytes = if recorded.len() > QUARANTINE_BYTES_MAX { payload } else { &recorded };
+        let Self { gateway, caller, source } = self;
+        let keep = || device_feed::quarantine(gateway, caller, (source, bytes.clone()), reason);
+        // No error is final, so this returns only when the message is durable.
+        drop(retry(keep, |_| false).await);
+        Fate::Quarantined
+    }
+}
+
+fn too_large(message: &Message) -> LeftOut {
+    let reason = match message.is_cut {
+        true => format!("the message exceeds {PACKET_BYTES_MAX} bytes; only those are retained"),
+        false => format!("the message exceeds {MESSAGE_BYTES_MAX} bytes; a replay reads it"),
+    };
+    LeftOut::new(ErrorCode::FileTooLarge, "", reason)
+}
+
+/// Repeats an operation with backoff until it succeeds or its error is final. The feed reports a
+/// stall meanwhile.
+async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
+    operation: impl Fn() -> F,
+    is_final: fn(&ApiError) -> bool,
+) -> Result<T, ApiError> {
+    let mut pause_ms = PAUSE_MS;
+    loop {
+        let error = match operation().await {
+            Err(error) if !is_final(&error) => error,
+            result => return result,
         };
-        match foreign::take(&self.gateway, &self.caller, &file).await {
-            Ok(_) => Ok(Fate::Stored),
-            Err(error) if error.quarantine.is_some() => Ok(Fate::Quarantined),
-            Err(error) => Err(error),
+        if pause_ms == PAUSE_MS_MAX && error.retry_after_ms.is_none() {
+            tracing::warn!(code = %error.code, "a device message cannot be stored; retrying");
         }
+        let wait_ms = error.retry_after_ms.unwrap_or(pause_ms).min(PAUSE_MS_MAX);
+        tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+        pause_ms = (pause_ms * 2).min(PAUSE_MS_MAX);
     }
 }

@@ -139,4 +139,7 @@ pub struct Waiting {
     pub quarantined: Option<u64>,
     /// Emergency accesses that have not been reviewed.
     pub emergencies: Option<u64>,
+    /// Feeds that cannot make progress, so that data may be missing.
+    #[serde(default)]
+    pub stalled_feeds: Vec<crate::feed::StalledFeed>,
 }

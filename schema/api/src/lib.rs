@@ -17,6 +17,7 @@ pub mod duplicate;
 pub mod error;
 pub mod explanation;
 pub mod facility;
+pub mod feed;
 pub mod file;
 pub mod home;
 pub mod openapi;

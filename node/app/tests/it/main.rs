@@ -10,6 +10,7 @@ mod feed;
 mod governance;
 mod handoff;
 mod lake;
+mod mqtt;
 mod outbound;
 mod recovery;
 mod sealed;

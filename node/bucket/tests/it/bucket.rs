@@ -156,3 +156,16 @@ async fn nobody_but_the_configured_store_is_asked() {
     let away = bucket.get("a").await.unwrap_err();
     assert!(matches!(away, BucketError::Away(_)), "{away}");
 }
+
+#[tokio::test]
+async fn loss_1_an_odd_key_is_reported_and_hides_no_other_object() {
+    let store = StandIn::start().await;
+    let bucket = open("s3://drop/lab", &config(&store)).unwrap();
+    for key in ["/drop/lab//stray", "/drop/lab/a\tb", "/drop/lab/good.hl7"] {
+        store.kept().objects.insert(key.to_owned(), Bytes::from("x"));
+    }
+    let listing = bucket.listing().await.unwrap();
+    assert_eq!(listing.entries.iter().map(|entry| &entry.name).collect::<Vec<_>>(), ["good.hl7"]);
+    assert!(listing.unaddressable.contains(&"a?b".to_owned()), "{listing:?}");
+    assert_eq!(bucket.list_all().await, Err(BucketError::Name), "never an incomplete list");
+}

@@ -1,4 +1,5 @@
-//! `GET /api/v1/waiting`: how many items wait for a person, as numbers only.
+//! `GET /api/v1/waiting`: how many items wait for a person, as numbers only, and which feeds are
+//! stalled.
 
 use std::sync::Arc;
 
@@ -6,6 +7,7 @@ use actors_core::Authority;
 use axum::extract::State;
 use axum::response::Response;
 use schema_api::account::Waiting;
+use schema_api::feed::StalledFeed;
 
 use super::me::may_ever_look;
 use crate::http::answer::{ApiResult, finish};
@@ -31,7 +33,14 @@ async fn waiting(app: &App, asked: &RequestHead) -> ApiResult<Waiting> {
     let alerts = counted.alerts.iter().filter(|(place, _)| is_theirs(place));
     let alerts = alerts.map(|(_, count)| count).sum();
     let told = |desk: &str, count: u64| may_ever_look(gateway, caller, desk).then_some(count);
+    let sees_sources = may_ever_look(gateway, caller, "sources");
+    let mut stalled = crate::feed_health::stalled(gateway).await?;
+    if !sees_sources && !may_ever_look(gateway, caller, "alerts") {
+        stalled.clear();
+    }
+    let to_api = |(feed, reason)| StalledFeed { feed, reason: sees_sources.then_some(reason) };
     Ok(Waiting {
+        stalled_feeds: stalled.into_iter().map(to_api).collect(),
         alerts: told("alerts", alerts),
         quarantined: told("quarantine", counted.quarantined as u64),
         emergencies: told("audit", counted.emergencies as u64),

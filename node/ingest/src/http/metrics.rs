@@ -109,6 +109,7 @@ pub(crate) fn all(app: &App) -> Vec<(String, u64)> {
     add("medulla_runtime_resident_patients", gauge(patients));
     add("medulla_runtime_resident_devices", gauge(devices));
     add("medulla_runtime_resident_facilities", gauge(facilities));
+    add("medulla_feeds_stalled", gauge(crate::feed_health::count(&app.gateway)));
     for (name, value) in app.metrics.snapshot() {
         add(name, value);
     }

@@ -49,6 +49,8 @@ pub struct Registry {
     pub(crate) images: Keeper,
     /// How fast each device sends.
     pub(crate) device_rates: DeviceRates,
+    /// Stalled feeds.
+    pub(crate) feeds: crate::feed_health::StalledFeeds,
     /// The newest part of their curves.
     pub(crate) waveforms: Waveforms,
 }

@@ -15,6 +15,7 @@ mod conditions;
 mod consent;
 mod corpus;
 mod desk;
+mod device_attribution;
 mod devices;
 mod duplicates;
 mod everything;

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use node_bucket::limits::PART_BYTES;
-use node_bucket::{Bucket, BucketError, Entry, Place};
+use node_bucket::{Bucket, BucketError, Entry, Listing, Place};
 use node_env::real::TcpNetwork;
 use tempfile::NamedTempFile;
 
-use super::watch::{COPIES_MAX, End, FILES_MAX, REASONS, deliver, is_finished};
+use super::watch::{COPIES_MAX, End, FILES_MAX, REASONS, Stall, deliver, is_finished};
 use super::workers::Pipeline;
 use crate::failure::Failure;
 use crate::screen::Screen;
@@ -140,67 +140,56 @@ enum NotCopied {
     Disk(std::io::Error),
 }
 
-/// Sends what waits directly below the prefix of a bucket. A store that cannot be reached is asked
-/// again with the next look.
+/// Sends what waits directly below the prefix of a bucket.
 ///
 /// # Errors
-/// [`Failure::Failed`] when it refuses what has to be done.
+/// The first reason for which an object stays; the others are sent all the same.
 pub(super) async fn send_waiting(
     bucket: &Bucket,
     pipeline: &Pipeline,
     screen: Screen,
-) -> Result<(), Failure> {
-    let sent = try_to_send(bucket, pipeline, screen).await;
-    match sent {
-        Err(NotSent::Store(name, error @ (BucketError::Away(_) | BucketError::Missing))) => {
-            screen.note(format!("{name}: {error}"));
-            Ok(())
-        }
-        Err(NotSent::Store(name, error)) => Err(failed(&name, &error)),
-        Err(NotSent::Other(failure)) => Err(failure),
-        Ok(()) => Ok(()),
-    }
-}
-
-/// Why not everything was sent.
-enum NotSent {
-    Store(String, BucketError),
-    Other(Failure),
-}
-
-async fn try_to_send(bucket: &Bucket, pipeline: &Pipeline, screen: Screen) -> Result<(), NotSent> {
-    let of = |name: &dyn fmt::Display| {
-        let name = name.to_string();
-        move |error| NotSent::Store(name, error)
-    };
-    let mut waiting = bucket.list().await.map_err(of(bucket.place()))?;
+) -> Result<(), Stall> {
+    let listing = bucket.listing().await.map_err(|error| error.to_string())?;
+    let Listing { entries: mut waiting, unaddressable } = listing;
     waiting.retain(|entry| is_finished(&entry.name));
     // In the order in which they came.
     waiting.sort_by(|one, other| {
         (one.written_at_ms, &one.name).cmp(&(other.written_at_ms, &other.name))
     });
+    let mut result = Ok(());
     for entry in waiting.into_iter().take(FILES_MAX) {
         let object = Object { bucket: bucket.clone(), entry };
-        let copy = match object.copied().await {
-            Ok(copy) => copy,
-            Err(NotCopied::Store(error)) => return Err(of(&object)(error)),
-            Err(NotCopied::Disk(error)) => {
-                let message = format!("{object}: {}", error.kind());
-                return Err(NotSent::Other(Failure::failed(message)));
-            }
-        };
-        let named = (copy.path(), object.to_string());
-        let end = deliver(named, pipeline, screen).await.map_err(NotSent::Other)?;
-        drop(copy);
-        let Some(folder) = end.folder() else { continue };
-        // Who put something else in its place wants that to be sent, too.
-        if object.is_as_it_was().await.map_err(of(&object))? {
-            let target = object.move_into(folder).await.map_err(of(&object))?;
-            if let End::Refused(reasons) = end {
-                let name = format!("{target}{REASONS}");
-                bucket.put(&name, Bytes::from(reasons)).await.map_err(of(&object))?;
-            }
-            screen.note(format!("{object}: {folder}"));
+        let sent = send(&object, pipeline, screen).await;
+        result = result.and(sent.inspect_err(|why| screen.note(format!("{object}: {why}"))));
+    }
+    for name in &unaddressable {
+        screen.note(format!("{}/{name}: skipped, the key cannot be addressed", bucket.place()));
+    }
+    if !unaddressable.is_empty() {
+        let fault = "an empty, `.` or `..` segment or a control character";
+        return result.and(Err(format!("objects whose key has {fault} are not read; rename them")));
+    }
+    result
+}
+
+async fn send(object: &Object, pipeline: &Pipeline, screen: Screen) -> Result<(), Stall> {
+    let copy = match object.copied().await {
+        Ok(copy) => copy,
+        // It was removed or replaced since the listing.
+        Err(NotCopied::Store(BucketError::Missing)) => return Ok(()),
+        Err(NotCopied::Store(error)) => return Err(error.to_string()),
+        Err(NotCopied::Disk(error)) => return Err(format!("temporary file: {}", error.kind())),
+    };
+    let end = deliver((copy.path(), object.to_string()), pipeline, screen).await?;
+    drop(copy);
+    let unmoved = |error: BucketError| format!("an object cannot be moved: {error}");
+    // Who put something else in its place wants that to be sent, too.
+    if object.is_as_it_was().await.map_err(unmoved)? {
+        let target = object.move_into(end.folder()).await.map_err(unmoved)?;
+        screen.note(format!("{object}: {}", end.folder()));
+        if let End::Refused(reasons) = end {
+            let name = format!("{target}{REASONS}");
+            object.bucket.put(&name, Bytes::from(reasons)).await.map_err(unmoved)?;
         }
     }
     Ok(())
@@ -284,6 +273,12 @@ mod tests {
         assert!(String::from_utf8_lossy(&told).contains("MED-FHIR-"), "{told:?}");
         send_waiting(&bucket, &pipeline, screen).await.unwrap();
         assert_eq!(names().await.len(), 4, "nothing is taken twice");
+        // Its key is as long as S3 allows, so it cannot be moved into `sent`.
+        bucket.put(&format!("{}.json", "a".repeat(1_015)), Bytes::from(good)).await.unwrap();
+        bucket.put("d.json", Bytes::from(good)).await.unwrap();
+        let stall = send_waiting(&bucket, &pipeline, screen).await.unwrap_err();
+        assert!(stall.contains("cannot be moved"), "{stall}");
+        assert!(bucket.has("sent/d.json").await.unwrap(), "LOSS-1: the watch continues");
         node.stop().await;
     }
 }

@@ -77,7 +77,11 @@ async fn what_is_in_a_topic_goes_to_the_node_once() {
         principal: None,
         source: None,
     };
+    // LOSS-1: an outage of the broker is reported to the reader as errors, and it continues.
+    cluster.broker_down(1).unwrap();
     let reader = Reader::new(arguments, Screen::new(false)).unwrap();
+    assert_eq!(reader.turn().await.unwrap(), 0);
+    cluster.broker_up(1).unwrap();
     let mut count = 0;
     while count < 3 {
         count += reader.turn().await.unwrap();

@@ -1,14 +1,16 @@
 //! Topics as sources. What a partition has goes to the node in its order; its offset is committed
 //! once the node has all before it, so that what was read when the program ended comes again, which
-//! has no second effect.
+//! has no second effect. An error of Kafka or of the node is retried with backoff, and the feed
+//! counts as stalled meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::try_join_all;
+use futures::future::join_all;
 use rdkafka::consumer::{CommitMode, Consumer, StreamConsumer};
+use rdkafka::error::KafkaError;
 use rdkafka::message::{Header, Message as _, OwnedHeaders, OwnedMessage};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
@@ -16,6 +18,7 @@ use rdkafka::{Offset, TopicPartitionList};
 
 use super::{client, failed, producer};
 use crate::client::delivery::{self, Fate};
+use crate::client::feed_health::{FeedHealth, is_final};
 use crate::client::mllp::Mllp;
 use crate::failure::Failure;
 use crate::ingest::kind::{Format, HEAD_BYTES, Kind, kind_of};
@@ -24,8 +27,11 @@ use crate::screen::Screen;
 
 /// Messages that are on their way at once (LIM-1).
 const MESSAGES_MAX: usize = 256;
-/// Seconds before a message is tried again that the node neither took nor kept.
-const PAUSE_SECONDS: u64 = 5;
+/// The first and the longest pause before a failed step is tried again.
+const PAUSE: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// How long the topics may be idle before the connection to the brokers is checked.
+const IDLE_MAX: Duration = Duration::from_secs(10);
 /// What the name of a topic has added for what no node reads.
 const REFUSED: &str = ".refused";
 
@@ -63,7 +69,9 @@ type Partition = (String, i32);
 pub(super) struct Reader {
     consumer: Arc<StreamConsumer>,
     refused: FutureProducer,
+    topics: Vec<String>,
     targets: Targets,
+    health: FeedHealth,
     screen: Screen,
 }
 
@@ -84,25 +92,48 @@ impl Reader {
         config.set("group.id", group).set("enable.auto.commit", "false");
         config.set("auto.offset.reset", "earliest");
         let consumer: StreamConsumer = config.create().map_err(|error| failed(&error))?;
-        let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
-        consumer.subscribe(&topics).map_err(|error| failed(&error))?;
+        let names: Vec<&str> = topics.iter().map(String::as_str).collect();
+        consumer.subscribe(&names).map_err(|error| failed(&error))?;
         let refused = producer(&brokers)?;
-        Ok(Self { consumer: Arc::new(consumer), refused, targets, screen })
+        let feed = format!("Kafka {}", topics.join(","));
+        let health = FeedHealth::new(feed, targets.fhir.as_ref(), screen);
+        Ok(Self { consumer: Arc::new(consumer), refused, topics, targets, health, screen })
     }
 
     /// Brings what is there to the node, and notes that it is. Gives how many messages there were.
+    ///
+    /// # Errors
+    /// Only when the client reports a fatal error, after which it cannot be used any more.
     pub(super) async fn turn(&self) -> Result<usize, Failure> {
         let mut waiting: BTreeMap<Partition, Vec<OwnedMessage>> = BTreeMap::new();
-        let mut next = Some(self.consumer.recv().await);
-        let mut count = 0;
+        let Ok(first) = tokio::time::timeout(IDLE_MAX, self.consumer.recv()).await else {
+            self.health.set(self.probe().await.err());
+            return Ok(0);
+        };
+        let (mut next, mut count) = (Some(first.map(|message| message.detach())), 0);
         while let Some(message) = next {
-            let message = message.map_err(|error| failed(&error))?.detach();
+            let message = match message {
+                Ok(message) => message,
+                Err(error @ KafkaError::MessageConsumptionFatal(_)) => return Err(failed(&error)),
+                // The client reconnects by itself, and keeps its position.
+                Err(error) => {
+                    self.health.set(Some(error.to_string()));
+                    tokio::time::sleep(PAUSE).await;
+                    break;
+                }
+            };
             let partition = (message.topic().to_owned(), message.partition());
             waiting.entry(partition).or_default().push(message);
             count += 1;
-            next = if count < MESSAGES_MAX { self.consumer.recv().now_or_never() } else { None };
+            let ready =
+                if count < MESSAGES_MAX { self.consumer.recv().now_or_never() } else { None };
+            next = ready.map(|message| message.map(|message| message.detach()));
         }
-        try_join_all(waiting.values().map(|messages| self.bring(messages))).await?;
+        if waiting.is_empty() {
+            return Ok(0);
+        }
+        join_all(waiting.values().map(|messages| self.bring(messages))).await;
+        self.health.set(None);
         let mut reached = TopicPartitionList::new();
         for ((topic, partition), messages) in &waiting {
             let last = messages.last().map_or(0, rdkafka::Message::offset);
@@ -119,8 +150,23 @@ impl Reader {
         Ok(count)
     }
 
-    /// Brings the messages of one partition to the node, one after the other.
-    async fn bring(&self, messages: &[OwnedMessage]) -> Result<(), Failure> {
+    /// Checks that the brokers respond and have the topics: an idle topic is no stall.
+    async fn probe(&self) -> Result<(), String> {
+        let (consumer, topics) = (Arc::clone(&self.consumer), self.topics.clone());
+        let check = move || {
+            let metadata =
+                consumer.fetch_metadata(None, IDLE_MAX).map_err(|error| error.to_string())?;
+            // A name that starts with `^` is a pattern.
+            let mut names = topics.iter().filter(|name| !name.starts_with('^'));
+            let exists = |name: &str| metadata.topics().iter().any(|topic| topic.name() == name);
+            names.find(|name| !exists(name)).map_or(Ok(()), |name| Err(format!("no topic {name}")))
+        };
+        tokio::task::spawn_blocking(check).await.map_err(|error| error.to_string())?
+    }
+
+    /// Brings the messages of one partition to the node, one after the other. Returns when each is
+    /// stored, quarantined or in the topic of refused messages.
+    async fn bring(&self, messages: &[OwnedMessage]) {
         let address = self.targets.mllp.clone().unwrap_or_default();
         let mut mllp = Mllp::new(address, self.targets.is_tls);
         for message in messages {
@@ -130,25 +176,35 @@ impl Reader {
                 // It says that an earlier one with its key is gone, which is nothing to a node.
                 continue;
             }
-            loop {
-                match self.send(&mut mllp, &name, bytes).await {
-                    Ok(Fate::Accepted | Fate::Duplicate) => break,
-                    Ok(Fate::Quarantined(code)) => {
-                        self.screen.note(format!("{name}: {code}, it waits in quarantine"));
-                        break;
-                    }
-                    Ok(Fate::Failed(reason)) => {
-                        self.screen.note(format!("{name}: {reason}; it is tried again"));
-                        tokio::time::sleep(Duration::from_secs(PAUSE_SECONDS)).await;
-                    }
-                    Err(reason) => {
-                        self.set_aside(message, reason).await?;
-                        self.screen.note(format!("{name}: {reason}"));
-                        break;
-                    }
-                }
+            let mut pause = PAUSE;
+            while let Err(reason) = self.settle(&mut mllp, &name, message).await {
+                self.health.set(Some(format!("{name}: {reason}")));
+                tokio::time::sleep(pause).await;
+                pause = (pause * 2).min(PAUSE_MAX);
             }
         }
+    }
+
+    /// One attempt to deliver a message. An `Err` says why it has to be tried again.
+    async fn settle(
+        &self,
+        mllp: &mut Mllp,
+        name: &str,
+        message: &OwnedMessage,
+    ) -> Result<(), String> {
+        let reason = match self.send(mllp, name, message.payload().unwrap_or_default()).await {
+            Ok(Fate::Accepted | Fate::Duplicate) => return Ok(()),
+            Ok(Fate::Quarantined(code)) => {
+                self.screen.note(format!("{name}: {code}, it waits in quarantine"));
+                return Ok(());
+            }
+            Ok(Fate::Failed(reason)) if is_final(&reason) => reason,
+            Ok(Fate::Failed(reason)) => return Err(reason),
+            Err(reason) => reason.to_owned(),
+        };
+        let written = self.set_aside(message, (name, &reason)).await;
+        written.map_err(|error| format!("cannot be written to {REFUSED}: {error}"))?;
+        self.screen.note(format!("{name}: {reason}"));
         Ok(())
     }
 
@@ -180,15 +236,21 @@ impl Reader {
         Ok(delivery::deliver(http, question).await.fate)
     }
 
-    async fn set_aside(&self, message: &OwnedMessage, reason: &str) -> Result<(), Failure> {
+    /// Copies a message to the topic of refused messages.
+    async fn set_aside(
+        &self,
+        message: &OwnedMessage,
+        (position, reason): (&str, &str),
+    ) -> Result<(), KafkaError> {
         let topic = format!("{}{REFUSED}", message.topic());
-        let why = Header { key: "reason", value: Some(reason) };
-        let mut record = FutureRecord::to(&topic).headers(OwnedHeaders::new().insert(why));
+        let headers = OwnedHeaders::new()
+            .insert(Header { key: "reason", value: Some(reason) })
+            .insert(Header { key: "position", value: Some(position) });
+        let mut record = FutureRecord::to(&topic).headers(headers);
         record = record.payload(message.payload().unwrap_or_default());
         if let Some(key) = message.key() {
             record = record.key(key);
         }
-        let sent = self.refused.send(record, Timeout::Never).await;
-        sent.map(drop).map_err(|(error, _)| failed(&error))
+        self.refused.send(record, Timeout::Never).await.map(drop).map_err(|(error, _)| error)
     }
 }

@@ -61,9 +61,15 @@ pub(super) async fn run(arguments: WriteArguments, screen: Screen) -> Result<(),
     let listener = TcpListener::bind(listen).await.map_err(failed)?;
     crate::screen::output(&format!("listening {}", listener.local_addr().map_err(failed)?));
     loop {
-        let (stream, _) = listener.accept().await.map_err(failed)?;
-        // One after the other: two at once could change the order.
-        writer.serve(stream).await;
+        match listener.accept().await {
+            // One after the other: two at once could change the order.
+            Ok((stream, _)) => writer.serve(stream).await,
+            // The node connects again, and sends what was not acknowledged.
+            Err(error) => {
+                screen.note(format!("{listen}: {}", error.kind()));
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            }
+        }
     }
 }
 

@@ -150,7 +150,7 @@ pub(crate) struct IngestSection {
     pub(super) mllp_connections_max: usize,
     /// Idle time after which an MLLP connection is closed, seconds.
     pub(super) mllp_idle_seconds_max: u64,
-    /// Messages of one device in a minute at most; beyond it senders get `Overloaded`.
+    /// Messages of one device in a minute at most; beyond it HTTP senders get `Overloaded`.
     pub(super) device_messages_per_minute_max: u32,
     /// UTC offset of HL7 times that state none, in minutes east, if `time_zone` is empty.
     pub(super) default_offset_minutes: i16,

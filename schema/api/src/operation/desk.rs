@@ -8,6 +8,7 @@ use crate::audit::{
     Verification,
 };
 use crate::claim::UnpaidList;
+use crate::feed::FeedReport;
 use crate::file::FileTaken;
 use crate::quarantine::{
     DiscardRequest, Discarded, Mended, QuarantineItem, QuarantineList, RepairRequest, Replayed,
@@ -28,6 +29,12 @@ const STATE: Parameter = parameter(
 );
 
 pub(super) const SENDERS: &[Operation] = &[
+    post::<FeedReport>(
+        "/api/v1/feeds",
+        "reportFeed",
+        "Reports that a feed run by another process is stalled, or works again.",
+        json::<FeedReport>(r#"{"feed": "folder drop", "stalled": null}"#),
+    ),
     get::<QuarantineList>(
         "/api/v1/quarantine",
         "listQuarantine",

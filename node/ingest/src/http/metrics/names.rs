@@ -26,7 +26,7 @@ pub(super) fn help(name: &str) -> String {
 }
 
 /// Names in order, with their sentences.
-const HELP: [(&str, &str); 118] = [
+const HELP: [(&str, &str); 119] = [
     ("medulla_audit_feed_failures_total", "Times that the audit repository took nothing"),
     ("medulla_audit_feed_records_total", "Audit records that the repository took"),
     (
@@ -60,6 +60,7 @@ const HELP: [(&str, &str); 118] = [
     ("medulla_cluster_shards_owned", "Shards that this node serves"),
     ("medulla_cluster_steps_failed_total", "Steps of hand-offs that failed and are tried again"),
     ("medulla_cluster_steps_total", "Steps of hand-offs that this node did"),
+    ("medulla_feeds_stalled", "Feeds (MQTT, Kafka, folder, bucket) that cannot make progress"),
     ("medulla_http_body_bytes_total", "Bytes of HTTP requests"),
     ("medulla_http_duplicates_total", "Input over HTTP that had been taken before"),
     ("medulla_http_quarantined_total", "Input over HTTP that was put into quarantine"),
@@ -84,7 +85,7 @@ const HELP: [(&str, &str); 118] = [
     ("medulla_mllp_messages_repeated_total", "Messages of HL7 v2 that had taken effect before"),
     ("medulla_mllp_received_bytes_total", "Bytes of HL7 v2 received"),
     ("medulla_mllp_sent_bytes_total", "Bytes of HL7 v2 sent"),
-    ("medulla_mqtt_failures_total", "Times that a broker of devices could not be reached"),
+    ("medulla_mqtt_failures_total", "Failed connections and refused subscriptions over MQTT"),
     ("medulla_mqtt_messages_total", "Messages of devices over MQTT that took effect"),
     ("medulla_mqtt_quarantined_total", "Messages of devices over MQTT put into quarantine"),
     ("medulla_mqtt_repeats_total", "Messages of devices over MQTT that had taken effect before"),
