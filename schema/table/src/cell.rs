@@ -168,7 +168,7 @@ mod tests {
 
     fn read(text: &str, filter: &Filter, order: DateOrder) -> Result<String, &'static str> {
         let columns = BTreeMap::from([("a".to_owned(), 0)]);
-        let row = csv::StringRecord::from(vec![text]);
+        let row = [text];
         let received_at = Timestamp::from_unix_micros(0);
         let reading = Reading { source: "t", received_at, east_seconds: &|_| 3_600 };
         let reader = Reader { columns: &columns, row: &row, order, reading: &reading };
