@@ -57,7 +57,7 @@ pub const COMMAND_BYTES_MAX: usize = 64 * 1024;
 /// Bytes of a data set that is no object: a question, or a list of objects.
 pub const IDENTIFIER_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Elements and items of such a data set.
-pub const IDENTIFIER_ELEMENTS_MAX: usize = 4 * COMMITTED_MAX;
+pub const IDENTIFIER_ELEMENTS_MAX: usize = 200_000;
 /// Kilobytes of objects that are on their way into the node, of all associations.
 pub const ARRIVING_KILOBYTES_MAX: usize = 2 * 1024 * 1024;
 /// Seconds that an association may be silent.
@@ -80,4 +80,5 @@ pub const STEP_RACES_MAX: usize = 8;
 pub const COMMITMENT_PAUSES_SECONDS: [u64; 6] = [0, 5, 30, 120, 600, 1_800];
 
 const _: () = assert!((PDU_BYTES_WANTED_MAX as usize) < PDU_BYTES_MAX);
+const _: () = assert!(3 * COMMITTED_MAX < IDENTIFIER_ELEMENTS_MAX);
 const _: () = assert!(INSTANCE_BYTES_MAX / 1024 < ARRIVING_KILOBYTES_MAX);

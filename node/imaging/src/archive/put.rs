@@ -9,6 +9,7 @@ use node_ingest::error::ApiError;
 use node_ingest::foreign::{self, ForeignFile};
 use node_ingest::gateway::{Caller, Origin};
 use node_ingest::limits::QUARANTINE_BYTES_MAX;
+use node_ingest::test_data;
 use schema_dicom::{DicomFile, Level, StoredFile, is_same_content, syntaxes};
 use schema_drafts::{Format, LeftOut, Part, Refusal};
 use schema_types::audit::{AuditAction, AuditOutcome};
@@ -39,6 +40,8 @@ enum Action {
     Repeat,
     /// The index has these bytes, but their file is missing or corrupt.
     Repair,
+    /// A truncated version of a complete instance: it is retained, but replaces nothing.
+    Retain,
     /// A new instance, or a new version of one.
     Write { keeps_existing: bool },
 }
@@ -65,8 +68,10 @@ impl Archive {
         let is_heavy = file.len() > SEALED_IN_PLACE_BYTES_MAX || names_deflate(&file);
         let parse = move || (StoredFile::read(&file), MessageDigest::of(&file), file);
         let (content, digest, file) = self.compute(is_heavy, parse).await?;
-        let content =
-            content.and_then(|content| content.test_mark.clone().map_or(Ok(content), Err));
+        let content = content.and_then(|mut content| match content.test_mark.take() {
+            Some(mark) if !self.gateway.limits.accepts_test_data => Err(mark),
+            Some(_) | None => Ok(content),
+        });
         let content = match content {
             Ok(content) => content,
             Err(refusal) => return Err(self.refuse(caller, (source, file), refusal).await),
@@ -101,7 +106,8 @@ impl Archive {
             instance,
             sop_class: attributes.first(tags::SOP_CLASS_UID).to_owned(),
             resource: format!("ImagingStudy/{}", admission.study.record.resource),
-            is_repeat: action == Action::Repeat && admission.reinstates.is_none(),
+            is_repeat: matches!(action, Action::Repeat | Action::Retain)
+                && admission.reinstates.is_none(),
             warning,
         })
     }
@@ -146,6 +152,7 @@ impl Archive {
         arriving: &Arriving,
         file: &Bytes,
     ) -> Result<(Admission, Action), ApiError> {
+        test_data::check_source(&self.gateway, &arriving.source).await?;
         let admission = self.admit(caller, arriving).await?;
         if let Some(note) = &arriving.content.rejection {
             self.check_note(caller, &admission.study, note).await?;
@@ -154,7 +161,7 @@ impl Archive {
             return Ok((admission, Action::Write { keeps_existing: false }));
         };
         let action = self.compare(&existing.record, arriving, file).await?;
-        if action == Action::Repeat && admission.reinstates.is_some() {
+        if matches!(action, Action::Repeat | Action::Retain) && admission.reinstates.is_some() {
             let (snapshot, at) = (self.gateway.runtime.snapshot().await?, &arriving.at);
             let instance = (at.study.as_str(), Some(at.instance.as_str()));
             let rejected = index::rejections(&*snapshot, &self.gateway.tenant, instance).await?;
@@ -193,8 +200,7 @@ impl Archive {
             return Ok(Action::Repeat);
         }
         if is_stored_complete && !arriving.content.warning.is_empty() {
-            let reason = format!("{}; the stored instance is complete", arriving.content.warning);
-            return Err(ApiError::new(ErrorCode::FileCut, reason));
+            return Ok(Action::Retain);
         }
         Ok(Action::Write { keeps_existing: true })
     }
@@ -216,17 +222,12 @@ impl Archive {
                 self.write_file(&existing.record, file).await?;
                 operation = "dicom-store repair";
             }
+            (Action::Retain, _) => {
+                let record = self.write_new_file(arriving, file).await?;
+                rows.push(index::former_row(&study.patient, at, &record)?);
+            }
             (Action::Write { keeps_existing }, _) => {
-                let record = InstanceRecord {
-                    attributes: arriving.content.of(&[Level::Instance]),
-                    digest: arriving.digest.0,
-                    length: file.len() as u64,
-                    data_set_at: arriving.content.data_set_at,
-                    syntax: arriving.content.syntax.clone(),
-                    key: ObjectKey::random(&*self.gateway.rng),
-                    received_at: runtime.now().unix_micros(),
-                };
-                self.write_file(&record, file).await?;
+                let record = self.write_new_file(arriving, file).await?;
                 rows = self.rows(arriving, admission, (&record, keeps_existing)).await?;
             }
         }
@@ -253,6 +254,24 @@ impl Archive {
             self.note_change(&at.study);
         }
         Ok(())
+    }
+
+    async fn write_new_file(
+        &self,
+        Arriving { content, digest, .. }: &Arriving,
+        file: Vec<u8>,
+    ) -> Result<InstanceRecord, ApiError> {
+        let record = InstanceRecord {
+            attributes: content.of(&[Level::Instance]),
+            digest: digest.0,
+            length: file.len() as u64,
+            data_set_at: content.data_set_at,
+            syntax: content.syntax.clone(),
+            key: ObjectKey::random(&*self.gateway.rng),
+            received_at: self.gateway.runtime.now().unix_micros(),
+        };
+        self.write_file(&record, file).await?;
+        Ok(record)
     }
 
     async fn write_file(&self, record: &InstanceRecord, file: Vec<u8>) -> Result<(), ApiError> {

@@ -12,10 +12,6 @@ pub const PART_HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const DESCRIBED_PARTS_MAX: usize = 10_000;
 /// Ratio of the bulk data that such descriptions reference to the size of their request.
 pub const BULK_USES_MAX: usize = 4;
-/// Values that a description may have, whatever its size.
-pub const JSON_VALUES_FREE: usize = 10_000;
-/// Bytes of a description for each further value: a parsed value takes over a hundred.
-pub const JSON_BYTES_PER_VALUE_MIN: usize = 6;
 /// Milliseconds without anything of a request that is not yet whole.
 pub const BODY_PAUSE_MS_MAX: u64 = 30_000;
 /// Objects of one request that are stored side by side.

@@ -13,6 +13,7 @@ use dicom_dictionary_std::tags;
 use futures::stream::{self, BoxStream, StreamExt};
 use node_ingest::error::{ApiError, QUARANTINE_HEADER};
 use node_ingest::http::RequestHead;
+use schema_budget::json::{ParseError, parse};
 use schema_dicom::json::{BulkData, from_json};
 use schema_dicom::{Attributes, DicomFile, Elements, Encoding, encode_file_head, syntaxes};
 use schema_types::error_code::ErrorCode;
@@ -22,10 +23,7 @@ use serde_json::{Value, json};
 use super::Web;
 use super::accept::check_json;
 use super::answer::{Answer, finish, json as answer_json};
-use super::limits::{
-    BULK_USES_MAX, DESCRIBED_PARTS_MAX, JSON_BYTES_PER_VALUE_MIN, JSON_VALUES_FREE, PART_BYTES_MAX,
-    STORED_AT_ONCE_MAX,
-};
+use super::limits::{BULK_USES_MAX, DESCRIBED_PARTS_MAX, PART_BYTES_MAX, STORED_AT_ONCE_MAX};
 use super::multipart::{SentPart, SentParts, parameter};
 use super::retrieve::Place;
 use crate::archive::{SentInstance, StoredInstance};
@@ -263,13 +261,12 @@ async fn described(parts: &mut SentParts<Chunks>) -> Answer<Vec<SentPart>> {
     }
     let (mut files, bulk_bytes_left) = (Vec::new(), Cell::new(bytes.saturating_mul(BULK_USES_MAX)));
     for description in descriptions {
-        let values = description.bytes.iter().filter(|byte| b",[{".contains(byte)).count();
-        if values > JSON_VALUES_FREE + description.bytes.len() / JSON_BYTES_PER_VALUE_MIN {
-            let reason = "a description has too many values for its size: send the file instead";
-            return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
-        }
-        let parsed: Value = serde_json::from_slice(&description.bytes)
-            .map_err(|_| ApiError::bad_request("a description is no JSON"))?;
+        let parsed = parse(&description.bytes).map_err(|error| match error {
+            ParseError::OverBudget(over) => {
+                ApiError::new(ErrorCode::FileTooLarge, over.to_string())
+            }
+            ParseError::Syntax(_) => ApiError::bad_request("a description is no JSON"),
+        })?;
         for object in parsed.as_array().map_or(std::slice::from_ref(&parsed), Vec::as_slice) {
             files.push(file(object, &bulk, &bulk_bytes_left)?);
         }

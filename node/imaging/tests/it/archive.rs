@@ -158,9 +158,9 @@ async fn a_corrected_object_takes_the_place_of_the_former() {
     assert_eq!(world.archive.read(&found[0]).await.unwrap().expose(), &corrected);
     assert_eq!(walk(world.folder.path()).len(), 2, "the former is kept");
     let cut = corrected[..corrected.len() - 2].to_vec();
-    let refused = world.try_to_store(cut).await.unwrap_err();
-    assert_eq!(refused.code, ErrorCode::FileCut, "a truncated file replaces nothing");
-    assert_eq!(world.quarantined().await.len(), 1);
+    let stored = world.store(cut).await;
+    assert!(stored.is_repeat && !stored.warning.is_empty(), "a truncated file replaces nothing");
+    assert_eq!(walk(world.folder.path()).len(), 3, "but it is retained");
 }
 
 #[tokio::test]
