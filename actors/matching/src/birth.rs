@@ -3,6 +3,9 @@
 use crate::agreement::Agreement;
 use crate::text::distance;
 
+/// Years between two birth dates beyond which they may be a parent's and a child's.
+const GENERATION_YEARS: u16 = 12;
+
 /// A date of birth as far as it is known.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Birth {
@@ -44,6 +47,25 @@ impl Birth {
     /// The whole date if it is known.
     pub(crate) fn whole(&self) -> Option<&str> {
         (self.digits.len() == 8).then_some(&self.digits)
+    }
+
+    /// Whether it looks like an estimate from the apparent age: a year alone, or 1 January.
+    pub(crate) fn is_estimated(&self) -> bool {
+        self.month_and_day().is_none_or(|date| date == ("01", "01"))
+    }
+
+    /// Like [`Birth::compare`], but a generation between the years is no typing error, unless only
+    /// the century is wrong.
+    pub(crate) fn verify(&self, other: &Self) -> Agreement {
+        let year = |one: &Self| one.year().parse::<u16>().unwrap_or_default();
+        let years = year(self).abs_diff(year(other));
+        if years == 100 && self.digits[2..] == other.digits[2..] {
+            Agreement::Close
+        } else if years > GENERATION_YEARS {
+            Agreement::Different
+        } else {
+            Self::compare(Some(self), Some(other))
+        }
     }
 
     /// Compares two dates as far as both are known.

@@ -60,7 +60,7 @@ impl Comparison {
     #[must_use]
     pub fn keeps_apart(&self) -> bool {
         let by_rule = matches!(self.rule, Some(Rule::Suffixes | Rule::Generations | Rule::Twins));
-        (by_rule && self.score < 0) || self.score <= APART
+        (by_rule && self.score < 0) || self.score <= APART || self.rule == Some(Rule::BirthOrder)
     }
 
     /// How far a field agrees.
@@ -81,7 +81,11 @@ pub fn compare(a: &Features, b: &Features) -> Comparison {
     let best = Others::ALL.map(|others| (weigh(&seen, others), others));
     let least = best.into_iter().min_by_key(|((_, score), others)| (*score, *others));
     let ((evidence, score), others) = least.unwrap_or(((Vec::new(), 0), Others::Strangers));
-    let rule = rule(&seen);
+    let rule = match (rule(&seen), caution(a, b, &seen)) {
+        (None | Some(Rule::NumberBirthAndName), Some(caution))
+        | (_, Some(caution @ Rule::BirthOrder)) => Some(caution),
+        (rule, _) => rule,
+    };
     Comparison { score, others, prior: -others.prior(), rule, evidence }
 }
 
@@ -205,6 +209,25 @@ fn weigh(seen: &Seen, others: Others) -> (Vec<Evidence>, i32) {
 fn agreement_in(seen: &Seen, field: Field) -> Agreement {
     let found = seen.iter().find(|(one, ..)| *one == field);
     found.map_or(Agreement::Missing, |(_, agreement, _)| *agreement)
+}
+
+/// The rule that prevents the verdict "same" however alike the records are (ID-1).
+fn caution(a: &Features, b: &Features, seen: &Seen) -> Option<Rule> {
+    let is_same_child = match (a.birth_order, b.birth_order) {
+        (None, None) => true,
+        (Some(one @ 1..), Some(other @ 1..)) if one != other => return Some(Rule::BirthOrder),
+        (Some(1..), Some(1..)) => true,
+        (Some(_), _) | (_, Some(_)) => {
+            a.given == b.given && agreement_in(seen, Field::Number) == Agreement::Same
+        }
+    };
+    if a.has_temporary_name || b.has_temporary_name {
+        Some(Rule::TemporaryName)
+    } else if numbers::compare_personal(&a.numbers, &b.numbers) == Agreement::Different {
+        Some(Rule::NationalNumbers)
+    } else {
+        (!is_same_child).then_some(Rule::MultipleBirth)
+    }
 }
 
 /// The rule that holds for what was seen.

@@ -1,21 +1,24 @@
-//! Are two records one person? Deterministic rules first, then the probabilistic comparison of
-//! Fellegi and Sunter, explained field by field; and the blocking keys by which records are found
-//! that are worth comparing.
+//! Patient matching. [`identity`] decides whom an input is about. The rest of the crate finds
+//! duplicates: deterministic rules, then the probabilistic comparison of Fellegi and Sunter,
+//! explained field by field, and the blocking keys that select records to compare.
 //!
-//! Pure: no store, no clock, no randomness, and whole numbers only, so that every machine says the
-//! same. Joins nothing: it says what it thinks of two records.
+//! Pure: no store, no clock, no randomness, and integers only, so that every machine computes the
+//! same result. It merges nothing.
 
 mod address;
 mod agreement;
+mod alias;
 mod birth;
 mod blocking;
 mod compare;
 mod frequent;
 mod group;
+pub mod identity;
 pub mod limits;
 mod names;
 mod numbers;
 mod person;
+mod placeholder;
 mod text;
 mod variants;
 mod verdict;

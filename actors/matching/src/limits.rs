@@ -16,3 +16,5 @@ pub const NUMBERS_KEYED_MAX: usize = 8;
 pub const PHONES_KEYED_MAX: usize = 4;
 /// Records of one group: a larger one is cut, since no person has so many.
 pub const GROUP_RECORDS_MAX: usize = 64;
+/// Former names and aliases of one person that are compared.
+pub const OTHER_NAMES_MAX: usize = 32;

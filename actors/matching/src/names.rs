@@ -108,6 +108,11 @@ fn words(text: &str) -> Vec<String> {
     folded(text).split_whitespace().map(str::to_owned).collect()
 }
 
+/// The generation in a name's suffix field, which may also hold degrees.
+pub(crate) fn read_suffix(text: &str) -> Option<Suffix> {
+    words(text).iter().find_map(|word| suffix_of(word))
+}
+
 fn suffix_of(word: &str) -> Option<Suffix> {
     Some(match word {
         "sr" | "senior" => Suffix::Senior,
@@ -175,7 +180,8 @@ pub(crate) fn compare_given(a: &Name, b: &Name) -> Agreement {
 /// Compares by typing errors and by sound.
 fn written(a: &str, b: &str) -> Agreement {
     let errors = distance(a, b);
-    let (shorter, longer) = (a.len().min(b.len()), a.len().max(b.len()));
+    let lengths = [a, b].map(|word| word.chars().count());
+    let (shorter, longer) = (lengths[0].min(lengths[1]), lengths[0].max(lengths[1]));
     let alike = 100 - 100 * errors.min(longer) / longer.max(1);
     if errors == 1 && shorter > 2 || alike >= 75 {
         Agreement::Close

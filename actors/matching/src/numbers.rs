@@ -5,6 +5,7 @@
 use schema_types::patient::Identifier;
 
 use crate::agreement::Agreement;
+use crate::placeholder::{is_secondary_placeholder, normalize};
 use crate::text::distance;
 
 /// A number of a person.
@@ -25,7 +26,11 @@ const REGISTERS: [(&str, &[&str], &[&str]); 5] = [
         &["SS", "SSN"],
         &["ssn", "socsec", "socialsec", "sozialvers", "216840111388341"],
     ),
-    ("national-health", &["NH", "NHS", "JHN"], &["nhsnumber", "healthnumber", "ihi"]),
+    (
+        "national-health",
+        &["NH", "NHS", "JHN"],
+        &["nhsnumber", "healthnumber", "ihi", "2168401113883214"],
+    ),
     ("health-card", &["HC", "MC", "SB"], &["healthcard", "medicare", "usmbi"]),
     ("national", &["NI", "NNX"], &["nationalid", "citizen", "personnummer"]),
     ("tax", &["TAX"], &["taxid"]),
@@ -41,30 +46,57 @@ impl Number {
     /// Nothing for what is no number of a person, and for fillers such as `999999999`.
     pub(crate) fn read(identifier: &Identifier) -> Option<Self> {
         let type_code = identifier.type_code.trim().to_uppercase();
-        let value = plain(identifier.value.expose());
+        let value = normalize(identifier.value.expose());
         if OTHERS.contains(&type_code.as_str()) || is_filler(&value) {
             return None;
         }
-        let system = plain(&identifier.system);
-        let by_type = REGISTERS.iter().find(|(_, types, _)| types.contains(&type_code.as_str()));
-        let register = by_type.or_else(|| {
-            let is_named = |names: &[&str]| names.iter().any(|name| system.contains(name));
-            REGISTERS.iter().find(|(_, _, names)| is_named(names))
-        });
-        let authority = register.map_or(system, |(name, _, _)| (*name).to_owned());
+        let system = normalize(&identifier.system);
+        let register = register_of(&type_code, &system);
+        if register.is_some() && is_secondary_placeholder(&value) {
+            return None;
+        }
+        let authority = register.map_or(system, str::to_owned);
         Some(Self { is_personal: register.is_some(), authority, value })
     }
 }
 
-/// Letters and digits in lower case.
-fn plain(text: &str) -> String {
-    text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+/// The national register of an identifier, by its upper-case type or its normalised authority.
+pub(crate) fn register_of(type_code: &str, system: &str) -> Option<&'static str> {
+    // Table 0203 has NNxxx, with the code of the country.
+    let type_code =
+        if type_code.len() == 5 && type_code.starts_with("NN") { "NNX" } else { type_code };
+    let type_code = if type_code.is_empty() && system == "nhs" { "NH" } else { type_code };
+    let by_type = REGISTERS.iter().find(|(_, types, _)| types.contains(&type_code));
+    let is_named = |names: &[&str]| names.iter().any(|name| system.contains(name));
+    let register = by_type.or_else(|| REGISTERS.iter().find(|(_, _, names)| is_named(names)));
+    register.map(|(name, _, _)| *name)
 }
 
 fn is_filler(value: &str) -> bool {
     let mut letters = value.chars();
     let first = letters.next();
     value.len() < 4 || letters.all(|letter| Some(letter) == first) || value == "123456789"
+}
+
+/// Compares the numbers of national registers: `Different` if a register has numbers for both and
+/// none is common. Twins have consecutive numbers, so similar ones are different too.
+pub(crate) fn compare_personal(a: &[Number], b: &[Number]) -> Agreement {
+    let of_register = |one: &Number, other: &Number| one.authority == other.authority;
+    let mut found = Agreement::Missing;
+    for one in a.iter().filter(|one| one.is_personal) {
+        if !b.iter().any(|other| of_register(one, other)) {
+            continue;
+        }
+        let is_common = |own: &Number| {
+            of_register(one, own)
+                && b.iter().any(|other| of_register(own, other) && own.value == other.value)
+        };
+        if !a.iter().any(is_common) {
+            return Agreement::Different;
+        }
+        found = Agreement::Same;
+    }
+    found
 }
 
 /// The digits of a telephone that are the same from everywhere.

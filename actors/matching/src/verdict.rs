@@ -43,6 +43,14 @@ pub enum Rule {
     /// One birth date and one name, but the other name differs and no number is in common: the
     /// same.
     Twins,
+    /// Different positions in a multiple birth: two people.
+    BirthOrder,
+    /// A multiple birth, and nothing shows that it is the same child: at most a review.
+    MultipleBirth,
+    /// Different numbers of one national register: at most a review.
+    NationalNumbers,
+    /// The temporary name of an unidentified patient or a newborn: at most a review.
+    TemporaryName,
 }
 
 impl Rule {
@@ -56,6 +64,10 @@ impl Rule {
             Self::SharedNumber => "shared-number",
             Self::NeitherBirthNorName => "neither-birth-nor-name",
             Self::Twins => "twins",
+            Self::BirthOrder => "birth-order",
+            Self::MultipleBirth => "multiple-birth",
+            Self::NationalNumbers => "national-numbers",
+            Self::TemporaryName => "temporary-name",
         }
     }
 
@@ -64,7 +76,10 @@ impl Rule {
         match self {
             Self::NumberBirthAndName => Verdict::Same,
             Self::SharedNumber => Verdict::Review,
-            Self::Suffixes | Self::NeitherBirthNorName => Verdict::Different,
+            Self::Suffixes | Self::NeitherBirthNorName | Self::BirthOrder => Verdict::Different,
+            Self::MultipleBirth | Self::NationalNumbers | Self::TemporaryName => {
+                scored.min(Verdict::Review)
+            }
             Self::Generations | Self::Twins if score < 0 => Verdict::Different,
             Self::Generations | Self::Twins => scored.min(Verdict::Review),
         }

@@ -24,6 +24,7 @@ fn person(text: &str) -> Person {
         address: Phi::new(cell(3)),
         phones: vec![Phi::new(cell(4))],
         identifiers: vec![number],
+        ..Person::default()
     }
 }
 

@@ -5,5 +5,6 @@
 mod accuracy;
 mod cases;
 mod febrl;
+mod identity;
 mod measure;
 mod people;

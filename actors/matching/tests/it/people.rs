@@ -63,6 +63,7 @@ impl Row {
             address: Phi::new(address.join(", ")),
             phones: vec![Phi::new(self.phone.clone())],
             identifiers: vec![number],
+            ..Person::default()
         }
     }
 }

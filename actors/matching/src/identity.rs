@@ -1,0 +1,297 @@
+//! The identity decision (ID-1): whether an input is about an existing patient, a new patient, or
+//! conflicts with the records that its identifiers lead to.
+//!
+//! Every gateway looks up the candidates and calls [`decide`]. The patient actor calls
+//! [`contradiction`] again in the commit, because the record may have changed since the lookup.
+//! `actors/matching/README.md` describes the rules.
+
+mod demographics;
+mod identifier;
+
+use std::cmp::Reverse;
+
+use demographics::{Differences, Support};
+pub use demographics::{Traits, contradiction, overrides_record_number};
+pub use identifier::{IdentifierKind, PatientIdentifier};
+use identifier::{Link, record_numbers_differ};
+
+/// What an input may do to the demographics of its patient.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Intent {
+    /// It only names its patient: a result, document, claim, image or table row.
+    Reference,
+    /// It registers, admits or moves the patient. It may update details, but is compared as
+    /// strictly as a reference.
+    Registration,
+    /// It updates the demographics: ADT^A08 or a FHIR Patient. It may correct the name or the
+    /// birth date, but not replace the person.
+    Update,
+    /// It registers or updates, and was stated before the record's current name.
+    Superseded,
+}
+
+impl Intent {
+    const fn may_correct(self) -> bool {
+        matches!(self, Self::Update | Self::Superseded)
+    }
+}
+
+/// Why an input cannot be attached to a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Contradiction {
+    /// The name is another person's.
+    Name,
+    /// The birth date is another person's.
+    BirthDate,
+    /// Several of name, birth date, sex and national number differ.
+    Demographics,
+    /// The birth order is that of a twin.
+    BirthOrder,
+    /// The same authority assigned another record number.
+    RecordNumber,
+    /// The identifier is not specific to one person, and the demographics do not confirm the match.
+    Unconfirmed,
+    /// The identifiers lead to different people.
+    Ambiguous,
+}
+
+impl Contradiction {
+    /// The reason for an error message. It contains no patient data (PHI-1).
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Name => "the identifier belongs to a patient with a different name",
+            Self::BirthDate => "the identifier belongs to a patient with a different birth date",
+            Self::Demographics => "the identifier belongs to a patient with different demographics",
+            Self::BirthOrder => "the identifier belongs to a twin with a different birth order",
+            Self::RecordNumber => {
+                "the identifier belongs to a patient with a different medical record number"
+            }
+            Self::Unconfirmed => {
+                "the identifier is a placeholder or may be shared, and name and birth date do not \
+                 confirm the patient"
+            }
+            Self::Ambiguous => "the identifiers belong to different patients",
+        }
+    }
+}
+
+/// The patient as an input describes them.
+#[derive(Debug, Clone)]
+pub struct Subject {
+    /// The identifiers, the preferred one first.
+    pub identifiers: Vec<PatientIdentifier>,
+    /// The demographics.
+    pub traits: Traits,
+}
+
+impl Subject {
+    /// The position of the primary identifier: the first record number, else the first other
+    /// identifier, else the first placeholder. A new record is named after it.
+    #[must_use]
+    pub fn primary(&self) -> Option<usize> {
+        let rank = |one: &PatientIdentifier| (one.is_placeholder(), !one.kind().is_record_number());
+        (0..self.identifiers.len()).min_by_key(|at| rank(&self.identifiers[*at]))
+    }
+}
+
+/// An existing patient who carries the value of one of the input's identifiers.
+#[derive(Debug, Clone)]
+pub struct Candidate {
+    /// The identifiers of all records of the patient.
+    pub identifiers: Vec<PatientIdentifier>,
+    /// The demographics of each record; there are several after a merge.
+    pub records: Vec<Traits>,
+    /// What the input may do to this patient's demographics.
+    pub intent: Intent,
+}
+
+/// The outcome of the identity decision. Numbers are positions among the candidates.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Decision {
+    /// The input is about this candidate.
+    Match {
+        /// The patient.
+        candidate: usize,
+        /// Other candidates that should be reviewed as possible duplicates.
+        review: Vec<usize>,
+    },
+    /// The input is about none of the candidates.
+    NewPatient {
+        /// Candidates that should be reviewed as possible duplicates.
+        review: Vec<usize>,
+    },
+    /// The input must not be stored until a person has resolved the conflict.
+    Conflict(Contradiction),
+}
+
+/// How one candidate relates to the input.
+struct Assessment {
+    candidate: usize,
+    link: Link,
+    support: Support,
+    has_other_record_number: bool,
+    /// `None`: the input may be attached.
+    objection: Option<Contradiction>,
+}
+
+/// Decides whom an input is about.
+#[must_use]
+pub fn decide(subject: &Subject, candidates: &[Candidate]) -> Decision {
+    let Some(primary) = subject.primary() else { return Decision::NewPatient { review: vec![] } };
+    let reused: Vec<bool> =
+        subject.identifiers.iter().map(|one| is_reused(one, candidates)).collect();
+    let assess = |(at, candidate): (usize, &Candidate)| {
+        let link =
+            Link::strongest((&subject.identifiers, primary), &reused, &candidate.identifiers);
+        Some(assess(subject, (at, candidate), link?))
+    };
+    let mut all: Vec<Assessment> = candidates.iter().enumerate().filter_map(assess).collect();
+    all.sort_by_key(|one| (Reverse(one.link.rank()), Reverse(one.support)));
+    let review = |except: Option<usize>| {
+        let is_listed = |one: &&Assessment| {
+            Some(one.candidate) != except
+                && (one.link.kind == IdentifierKind::MedicalRecord && one.link.is_exact
+                    || one.support > Support::Contradicts && !one.link.is_shared)
+        };
+        all.iter().filter(is_listed).map(|one| one.candidate).collect()
+    };
+    let Some(best) = all.iter().find(|one| one.objection.is_none()) else {
+        let conflict = all.iter().find(|one| blocks_new_patient(one, candidates));
+        return match conflict.and_then(|one| one.objection) {
+            Some(objection) => Decision::Conflict(objection),
+            None => Decision::NewPatient { review: review(None) },
+        };
+    };
+    match all.iter().find_map(|other| objection_of_rival(best, other, candidates)) {
+        Some(objection) => Decision::Conflict(objection),
+        None => Decision::Match { candidate: best.candidate, review: review(Some(best.candidate)) },
+    }
+}
+
+/// Why an input cannot be about a patient whom its sender has selected by other means than the
+/// input's identifiers, such as a search condition; `None` if it can.
+#[must_use]
+pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction> {
+    let (own, theirs) = (&subject.identifiers, &candidate.identifiers);
+    let reused = vec![false; own.len()];
+    let link =
+        subject.primary().and_then(|primary| Link::strongest((own, primary), &reused, theirs));
+    if let Some(link) = link {
+        return assess(subject, (0, candidate), link).objection;
+    }
+    let (support, contradicted) = compare(subject, candidate, candidate.intent);
+    let has_placeholder = own.iter().any(|one| theirs.iter().any(|other| one.is_same(other)));
+    let is_unconfirmed = has_placeholder && support < Support::Confirms;
+    contradicted
+        .or_else(|| record_numbers_differ(own, theirs).then_some(Contradiction::RecordNumber))
+        .or_else(|| is_unconfirmed.then_some(Contradiction::Unconfirmed))
+}
+
+/// Compares demographics with the record of a candidate that fits best.
+fn compare(
+    subject: &Subject,
+    candidate: &Candidate,
+    intent: Intent,
+) -> (Support, Option<Contradiction>) {
+    // A merged record without a name, or with an alias, must not excuse a contradiction with the
+    // identified one.
+    let is_identified = |record: &Traits| record.describes_person() && !record.is_unidentified();
+    let has_identified = candidate.records.iter().any(is_identified);
+    let is_alias = |record: &Traits| record.is_unidentified() && subject.traits.is_unidentified();
+    let compared = candidate.records.iter().filter_map(|record| {
+        let differences = Differences::between(record, &subject.traits);
+        let intent =
+            if is_identified(record) || !has_identified { intent } else { Intent::Reference };
+        (!has_identified || is_identified(record) || is_alias(record))
+            .then(|| (differences.support(), differences.contradiction(intent)))
+    });
+    compared
+        .max_by_key(|(support, by)| (by.is_none(), *support))
+        .unwrap_or((Support::Neutral, None))
+}
+
+/// Whether different people carry an identifier: a placeholder by reuse.
+fn is_reused(identifier: &PatientIdentifier, candidates: &[Candidate]) -> bool {
+    let carries = |one: &&Candidate| one.identifiers.iter().any(|own| own.is_same(identifier));
+    let carriers: Vec<&Candidate> = candidates.iter().filter(carries).collect();
+    carriers.iter().skip(1).any(|other| are_different_people(carriers[0], other))
+}
+
+fn are_different_people(one: &Candidate, other: &Candidate) -> bool {
+    let differs =
+        |a: &Traits| other.records.iter().all(|b| contradiction(a, b, Intent::Reference).is_some());
+    one.records.iter().all(differs)
+}
+
+fn assess(subject: &Subject, (at, candidate): (usize, &Candidate), link: Link) -> Assessment {
+    let has_record_number = candidate.identifiers.iter().any(|one| one.kind().is_record_number());
+    // Some sites use the national number as their only patient number.
+    let is_own_number = link.is_primary
+        && link.is_exact
+        && !link.is_placeholder
+        && (link.kind.is_record_number() || (!has_record_number && !link.is_shared));
+    let intent = if is_own_number { candidate.intent } else { Intent::Reference };
+    let (support, contradicted) = compare(subject, candidate, intent);
+    let has_other_record_number =
+        record_numbers_differ(&subject.identifiers, &candidate.identifiers);
+    let objection = contradicted.or_else(|| {
+        let is_confirmed_number =
+            link.kind == IdentifierKind::MedicalRecord && support == Support::Confirms;
+        if is_own_number && (link.kind.is_record_number() || intent.may_correct()) {
+            None
+        } else if has_other_record_number && !is_confirmed_number {
+            Some(Contradiction::RecordNumber)
+        } else {
+            // Equal digits are too little to identify an unidentified patient.
+            let identifies = candidate.records.iter().all(Traits::is_unidentified)
+                && subject.traits.describes_person()
+                && !subject.traits.is_unidentified();
+            let is_described = candidate.records.iter().any(Traits::describes_person);
+            (identifies && !link.is_exact || support < link.support_required(is_described))
+                .then_some(Contradiction::Unconfirmed)
+        }
+    });
+    Assessment { candidate: at, link, support, has_other_record_number, objection }
+}
+
+/// Whether a rejected candidate makes the input a conflict. Otherwise the input has an identifier
+/// of its own, and is about a new patient.
+fn blocks_new_patient(one: &Assessment, candidates: &[Candidate]) -> bool {
+    let link = &one.link;
+    if !link.is_primary {
+        // Either the record number of another authority or the demographics are wrong.
+        let is_relative = one.has_other_record_number && one.support == Support::Contradicts;
+        return link.kind == IdentifierKind::MedicalRecord && link.is_exact && !is_relative;
+    }
+    let registers = candidates[one.candidate].intent != Intent::Reference;
+    // Equal digits without a common authority can be a coincidence.
+    link.is_exact || !(link.has_own_authority || registers)
+}
+
+/// Whether another candidate prevents the match with the best one.
+fn objection_of_rival(
+    best: &Assessment,
+    other: &Assessment,
+    candidates: &[Candidate],
+) -> Option<Contradiction> {
+    if other.candidate == best.candidate {
+        return None;
+    }
+    let is_confirmed = best.support == Support::Confirms;
+    if other.link.is_primary && other.link.is_exact && !best.link.is_primary {
+        // A secondary identifier never overrides the record number.
+        let may_override = is_confirmed && best.link.kind.is_record_number();
+        return other.objection.filter(|_| !may_override);
+    }
+    let is_as_specific = other.link.rank() == best.link.rank()
+        || other.link.is_primary && !best.link.has_authority
+        || other.link.kind == IdentifierKind::MedicalRecord && other.link.is_exact;
+    let (one, another) = (&candidates[best.candidate], &candidates[other.candidate]);
+    let is_rival = other.objection.is_none() && other.support >= best.support;
+    // Twins with the same confirmed name can only be told apart by their record numbers.
+    let are_two = are_different_people(one, another)
+        || (!best.link.is_exact || !best.link.kind.is_record_number())
+            && (!is_confirmed || record_numbers_differ(&one.identifiers, &another.identifiers));
+    (is_as_specific && is_rival && are_two).then_some(Contradiction::Ambiguous)
+}

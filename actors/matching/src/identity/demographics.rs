@@ -1,0 +1,370 @@
+//! Compares the demographics of an input with those of a record that its identifier leads to. Unlike
+//! [`crate::compare`] it looks for contradictions, not for a probability.
+
+use schema_types::patient::{AdministrativeSex, PersonName};
+
+use super::identifier::{PatientIdentifier, record_numbers_differ};
+use super::{Contradiction, Intent};
+use crate::agreement::Agreement;
+use crate::alias::{NameKind, classify};
+use crate::birth::Birth;
+use crate::limits::{GIVEN_NAMES_MAX, NUMBERS_MAX, OTHER_NAMES_MAX};
+use crate::names::{self, Name, Suffix, compare_family, compare_given};
+use crate::numbers::{self, Number};
+use crate::person::Person;
+use crate::placeholder::normalize;
+
+/// The sum of the weights of small differences from which a reference is contradicted.
+const WEIGHT_LIMIT: u8 = 3;
+
+/// The demographics of a record or an input, prepared for comparison.
+#[derive(Clone)]
+pub struct Traits {
+    /// The current name first.
+    names: Vec<ComparedName>,
+    /// The current birth date first.
+    births: Vec<Birth>,
+    sex: Option<AdministrativeSex>,
+    /// As [`Person::birth_order`], or from a newborn's temporary name.
+    birth_order: Option<u8>,
+    is_unidentified: bool,
+    national_numbers: Vec<Number>,
+    /// With the authorities as they were sent.
+    identifiers: Vec<PatientIdentifier>,
+}
+
+#[derive(Clone)]
+struct ComparedName {
+    family: Name,
+    given: Name,
+    suffix: Option<Suffix>,
+    kind: NameKind,
+    /// All letters and digits, including those of words that are no names.
+    verbatim: String,
+}
+
+impl std::fmt::Debug for Traits {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("<phi>")
+    }
+}
+
+impl From<&Person> for Traits {
+    fn from(person: &Person) -> Self {
+        let dates = std::iter::once(&person.birth_date).chain(&person.other_birth_dates);
+        let births: Vec<Birth> = dates.filter_map(|date| Birth::read(date.expose())).collect();
+        let current = person.name();
+        let others = person.other_names.iter().take(OTHER_NAMES_MAX).map(|name| name.expose());
+        let names = std::iter::once(&current).chain(others).map(|name| {
+            // A maiden name is often sent without the given name.
+            let given = if name.given.is_empty() { &current.given } else { &name.given };
+            ComparedName::new(name, given, births.first())
+        });
+        let names: Vec<ComparedName> = names.filter(|name| !name.verbatim.is_empty()).collect();
+        let order_in_name = names.iter().find_map(|name| match name.kind {
+            NameKind::Newborn(order) => order,
+            NameKind::Real | NameKind::Unidentified => None,
+        });
+        let has_only_aliases =
+            !names.is_empty() && names.iter().all(|name| name.kind == NameKind::Unidentified);
+        let identifiers = person.identifiers.iter().filter(|one| one.is_of_person());
+        let national = person.identifiers.iter().filter_map(Number::read);
+        Self {
+            sex: person.sex.filter(|sex| *sex != AdministrativeSex::Unknown),
+            birth_order: person
+                .birth_order
+                .filter(|order| *order > 0)
+                .or(order_in_name)
+                .or(person.birth_order),
+            is_unidentified: person.is_unidentified || has_only_aliases || person.is_undescribed(),
+            national_numbers: national.filter(|one| one.is_personal).take(NUMBERS_MAX).collect(),
+            identifiers: identifiers
+                .map(|one| PatientIdentifier::new(one, one.system.to_lowercase()))
+                .collect(),
+            names,
+            births,
+        }
+    }
+}
+
+impl Traits {
+    /// Whether the name is an alias for a patient whose identity is unknown.
+    #[must_use]
+    pub const fn is_unidentified(&self) -> bool {
+        self.is_unidentified
+    }
+
+    /// Whether there is a name or a birth date.
+    #[must_use]
+    pub const fn describes_person(&self) -> bool {
+        !self.names.is_empty() || !self.births.is_empty()
+    }
+
+    /// Whether the current name is temporary: an alias, or that of a newborn.
+    pub(crate) fn has_temporary_name(&self) -> bool {
+        self.is_unidentified || self.names.first().is_some_and(|name| name.kind != NameKind::Real)
+    }
+
+    pub(crate) const fn birth_order(&self) -> Option<u8> {
+        self.birth_order
+    }
+
+    /// The names that are compared word by word: the real ones if there are any.
+    fn preferred_names(&self) -> impl Iterator<Item = &ComparedName> {
+        let has_real = self.names.iter().any(|name| name.kind == NameKind::Real);
+        self.names.iter().filter(move |name| !has_real || name.kind == NameKind::Real)
+    }
+}
+
+impl ComparedName {
+    fn new(name: &PersonName, given: &[String], birth: Option<&Birth>) -> Self {
+        let given = &given[..given.len().min(GIVEN_NAMES_MAX)];
+        let all_given = given.join(" ");
+        let kind = classify(&name.family, &all_given, birth);
+        let (family, mut given, suffix) =
+            names::read(&name.family, given.iter().map(String::as_str));
+        if matches!(kind, NameKind::Newborn(_)) {
+            given = Name::default();
+        }
+        let suffix = suffix.or_else(|| names::read_suffix(&name.suffix));
+        let verbatim = normalize(&format!("{}{all_given}", name.family));
+        Self { family, given, suffix, kind, verbatim }
+    }
+
+    /// Family name, given name and suffix; exchanged names count as the same.
+    fn compare(&self, other: &Self) -> [Agreement; 3] {
+        let family = tolerant(compare_family, &self.family, &other.family);
+        let mut given = tolerant(compare_given, &self.given, &other.given);
+        let second = |name: &Self| name.given.words.get(1).and_then(|word| word.chars().next());
+        if matches!((second(self), second(other)), (Some(a), Some(b)) if a != b) {
+            // Siblings may share their first given name.
+            given = given.max(Agreement::Close);
+        }
+        let suffix = compare_values(self.suffix, other.suffix);
+        let crossed =
+            [compare_family(&self.family, &other.given), compare_given(&self.given, &other.family)];
+        if crossed[0].max(crossed[1]) < family.max(given).min(Agreement::Similar) {
+            return [crossed[0], crossed[1], suffix];
+        }
+        [family, given, suffix]
+    }
+}
+
+/// A name in another script cannot be compared, and a truncated one is close.
+fn tolerant(compare: fn(&Name, &Name) -> Agreement, a: &Name, b: &Name) -> Agreement {
+    let found = compare(a, b);
+    if !matches!(found, Agreement::Similar | Agreement::Different) {
+        return found;
+    }
+    let is_latin = |name: &Name| name.joined.chars().any(|letter| letter.is_ascii_alphabetic());
+    let is_start = |a: &Name, b: &Name| a.joined.len() > 2 && b.joined.starts_with(&a.joined);
+    match (is_latin(a) == is_latin(b), is_start(a, b) || is_start(b, a)) {
+        (false, _) => Agreement::Missing,
+        (true, true) => Agreement::Close,
+        (true, false) => found,
+    }
+}
+
+fn compare_values<T: PartialEq>(a: Option<T>, b: Option<T>) -> Agreement {
+    match (a, b) {
+        (Some(a), Some(b)) if a == b => Agreement::Same,
+        (Some(_), Some(_)) => Agreement::Different,
+        (None, _) | (_, None) => Agreement::Missing,
+    }
+}
+
+/// How well demographics support a match, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Support {
+    /// They describe another person.
+    Contradicts,
+    /// They differ slightly, or cannot tell twins or unidentified patients apart.
+    Doubtful,
+    /// Nothing differs, but there is too little to compare.
+    Neutral,
+    /// The full name agrees, and a birth date is missing.
+    Consistent,
+    /// Name and birth date agree.
+    Confirms,
+}
+
+/// How a record and an input agree in each field.
+pub(super) struct Differences<'a> {
+    record: &'a Traits,
+    input: &'a Traits,
+    family: Agreement,
+    given: Agreement,
+    suffix: Agreement,
+    birth: Agreement,
+    sex: Agreement,
+    birth_order: Agreement,
+    national_number: Agreement,
+    /// Whether the input's name is, letter by letter, one that the record has or had.
+    is_name_on_record: bool,
+}
+
+const fn agrees(found: Agreement) -> bool {
+    matches!(found, Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Close)
+}
+
+const fn differs(found: Agreement) -> bool {
+    matches!(found, Agreement::Different)
+}
+
+/// The weight of a difference in one field: 1 for a typing error, 2 for more.
+const fn weight(found: Agreement) -> u8 {
+    match found {
+        Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => 0,
+        Agreement::Close => 1,
+        Agreement::Similar | Agreement::Different => 2,
+    }
+}
+
+impl<'a> Differences<'a> {
+    pub(super) fn between(record: &'a Traits, input: &'a Traits) -> Self {
+        let same_name = |a: &'a ComparedName| {
+            input.names.iter().find(|b| a.verbatim == b.verbatim).map(|b| a.compare(b))
+        };
+        let on_record = record.names.iter().find_map(same_name);
+        let pairs = record
+            .preferred_names()
+            .flat_map(|a| input.preferred_names().map(move |b| a.compare(b)));
+        let best =
+            pairs.min_by_key(|[family, given, _]| (weight(*family) + weight(*given), *given));
+        // Twins may have had the same temporary name: their real names decide.
+        let has_real = |one: &Traits| one.names.iter().any(|name| name.kind == NameKind::Real);
+        let names = on_record.filter(|_| !has_real(input)).or(best);
+        let [family, given, suffix] = names.unwrap_or([Agreement::Missing; 3]);
+        let births = record.births.iter().flat_map(|a| input.births.iter().map(|b| a.verify(b)));
+        let order = |one: &Traits| one.birth_order.filter(|order| *order > 0);
+        Self {
+            record,
+            input,
+            family,
+            given,
+            suffix,
+            birth: births.min().unwrap_or(Agreement::Missing),
+            sex: compare_values(record.sex, input.sex),
+            birth_order: compare_values(order(record), order(input)),
+            national_number: numbers::compare_personal(
+                &record.national_numbers,
+                &input.national_numbers,
+            ),
+            is_name_on_record: on_record.is_some(),
+        }
+    }
+
+    pub(super) fn contradiction(&self, intent: Intent) -> Option<Contradiction> {
+        let (record, input) = (self.record, self.input);
+        let is_same_child = self.given == Agreement::Same && agrees(self.family);
+        if differs(self.birth_order) && !(intent.may_correct() && is_same_child) {
+            return Some(Contradiction::BirthOrder);
+        }
+        if record.is_unidentified {
+            if intent.may_correct() {
+                return None;
+            }
+            if !input.is_unidentified {
+                // The sender has identified the patient before the update has arrived here.
+                let is_estimated = record.births.iter().all(Birth::is_estimated);
+                let is_other = differs(self.sex) || (differs(self.birth) && !is_estimated);
+                return is_other.then_some(Contradiction::Demographics);
+            }
+        } else if input.is_unidentified && intent == Intent::Superseded {
+            return None;
+        }
+        // An alias that the record never had is no correction: the number was reused.
+        let is_new_alias = input.is_unidentified && self.birth != Agreement::Same;
+        match intent.may_correct() && !is_new_alias {
+            true => self.replaces_person(),
+            false => self.names_another_person(),
+        }
+    }
+
+    /// The strict rule, for inputs that only name their patient.
+    fn names_another_person(&self) -> Option<Contradiction> {
+        let is_born_then = self.birth == Agreement::Same;
+        if differs(self.birth) {
+            return Some(Contradiction::BirthDate);
+        }
+        if differs(self.given) || differs(self.family) && !(agrees(self.given) || is_born_then) {
+            return Some(Contradiction::Name);
+        }
+        let suffix = if is_born_then { 1 } else { WEIGHT_LIMIT };
+        let fields = [self.family, self.given, self.birth, self.sex, self.national_number];
+        let total =
+            fields.into_iter().map(weight).sum::<u8>() + suffix * u8::from(differs(self.suffix));
+        // An alias is stated with a guess at the rest.
+        let is_former_alias = self.input.is_unidentified && self.is_name_on_record;
+        let is_other_twin = self.has_temporary_name() && weight(self.national_number) > 0;
+        (total >= WEIGHT_LIMIT && !is_former_alias || is_other_twin)
+            .then_some(Contradiction::Demographics)
+    }
+
+    /// The lenient rule, for updates: the name or the birth date may change, but not both.
+    fn replaces_person(&self) -> Option<Contradiction> {
+        let has_other_number = weight(self.national_number) > 0
+            || record_numbers_differ(&self.input.identifiers, &self.record.identifiers);
+        let has_other_name = differs(self.given) || differs(self.family) && !agrees(self.given);
+        let is_other = match self.birth {
+            Agreement::Similar | Agreement::Different => {
+                // The mother's number on her newborn.
+                let is_newborn = self.has_temporary_name() && !self.is_name_on_record;
+                let is_confirmed = agrees(self.family) && agrees(self.given);
+                [self.family, self.given, self.suffix].into_iter().any(differs)
+                    || has_other_number
+                    || is_newborn && differs(self.birth)
+                    || differs(self.sex) && !is_confirmed
+            }
+            Agreement::Close => has_other_name,
+            Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => {
+                has_other_name && has_other_number
+                    || [self.family, self.given, self.sex].into_iter().all(differs)
+            }
+        };
+        is_other.then_some(Contradiction::Demographics)
+    }
+
+    fn has_temporary_name(&self) -> bool {
+        self.record.has_temporary_name() || self.input.has_temporary_name()
+    }
+
+    pub(super) fn support(&self) -> Support {
+        if self.contradiction(Intent::Reference).is_some() {
+            return Support::Contradicts;
+        }
+        let is_born_then = self.birth == Agreement::Same;
+        let is_given_same = self.given <= Agreement::Part;
+        let fields = [self.given, self.birth, self.sex, self.suffix, self.national_number];
+        let is_twin = self.record.birth_order.is_some() || self.input.birth_order.is_some();
+        if fields.into_iter().any(|found| weight(found) > 0)
+            || weight(self.family) > 1 && !(is_given_same && is_born_then)
+            || self.has_temporary_name() && self.input.describes_person()
+            || is_twin && self.birth_order != Agreement::Same && self.given != Agreement::Same
+        {
+            return Support::Doubtful;
+        }
+        match (is_given_same, agrees(self.family), agrees(self.birth)) {
+            (true, _, true) | (_, true, true) => Support::Confirms,
+            (true, true, false) => Support::Consistent,
+            (_, _, _) => Support::Neutral,
+        }
+    }
+}
+
+/// Why an input cannot be about a record that its identifier leads to; `None` if it can.
+#[must_use]
+pub fn contradiction(record: &Traits, input: &Traits, intent: Intent) -> Option<Contradiction> {
+    Differences::between(record, input).contradiction(intent)
+}
+
+/// Whether only a secondary identifier links an input to a record to which the same authority
+/// assigned another record number.
+#[must_use]
+pub fn overrides_record_number(record: &Traits, input: &Traits) -> bool {
+    let is_common = |one: &&PatientIdentifier| record.identifiers.iter().any(|b| one.is_same(b));
+    let mut common = input.identifiers.iter().filter(is_common).peekable();
+    common.peek().is_some()
+        && common.all(|one| !one.kind().is_record_number())
+        && record_numbers_differ(&input.identifiers, &record.identifiers)
+}

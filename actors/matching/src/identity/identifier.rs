@@ -1,0 +1,232 @@
+//! Identifiers as the identity decision sees them: their kind, and how strongly a common value
+//! links an input to a record.
+
+use schema_types::patient::Identifier;
+use schema_types::phi::Phi;
+
+use super::demographics::Support;
+use crate::numbers::register_of;
+use crate::placeholder::{
+    is_record_placeholder, is_secondary_placeholder, is_unissued_social_security, normalize,
+};
+
+/// Types of HL7 table 0203, and of national tables, for insurance numbers and documents.
+const SECONDARY_TYPES: &str = "DL PPN MA MCD MCR MCT BR BRN CZ MI NII NIIP PEN PRC RR SR WP HC \
+    GKV PKV KVZ10 KVNR INS";
+
+/// Parts of the names of authorities that issue such numbers.
+const SECONDARY_AUTHORITIES: [&str; 11] = [
+    "insur",
+    "member",
+    "payer",
+    "medicaid",
+    "passport",
+    "driver",
+    "kvid",
+    "kvnr",
+    "gkv",
+    "policy",
+    "subscriber",
+];
+
+/// How specific an identifier is to one patient, the least specific first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IdentifierKind {
+    /// An insurance or document number. Family members may share it.
+    Secondary,
+    /// A number of a national register. Senders fill it with placeholders or a parent's number.
+    National,
+    /// A number that a system assigned to the patient, without the type `MR`.
+    Local,
+    /// A medical record number.
+    MedicalRecord,
+}
+
+impl IdentifierKind {
+    /// The kind of an identifier, by its type and the name of its authority.
+    #[must_use]
+    pub fn of(identifier: &Identifier) -> Self {
+        let type_code = identifier.type_code.trim().to_ascii_uppercase();
+        let system = normalize(&identifier.system);
+        match type_code.as_str() {
+            "MR" | "MRN" => Self::MedicalRecord,
+            "PI" | "PT" => Self::Local,
+            _ if !identifier.is_of_person() => Self::Secondary,
+            code if SECONDARY_TYPES.split(' ').any(|known| known == code) => Self::Secondary,
+            code if register_of(code, &system).is_some() => Self::National,
+            _ if SECONDARY_AUTHORITIES.iter().any(|part| system.contains(part)) => Self::Secondary,
+            _ => Self::Local,
+        }
+    }
+
+    /// Whether a system assigns it to exactly one patient.
+    #[must_use]
+    pub const fn is_record_number(self) -> bool {
+        matches!(self, Self::Local | Self::MedicalRecord)
+    }
+}
+
+/// An identifier with the canonical name of its assigning authority.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PatientIdentifier {
+    /// Empty if unknown.
+    authority: String,
+    /// Whether the sender named the authority; otherwise it is the sender's facility, or unknown.
+    is_authority_stated: bool,
+    register: Option<&'static str>,
+    value: Phi<String>,
+    kind: IdentifierKind,
+    is_placeholder: bool,
+}
+
+impl PatientIdentifier {
+    /// `authority` is one name for all aliases of the assigning authority. For an identifier without
+    /// one it is the facility that sent it, or empty.
+    #[must_use]
+    pub fn new(identifier: &Identifier, authority: String) -> Self {
+        let kind = IdentifierKind::of(identifier);
+        let value = normalize(identifier.value.expose());
+        let type_code = identifier.type_code.trim().to_ascii_uppercase();
+        let register = register_of(&type_code, &normalize(&identifier.system));
+        let register = register.filter(|_| kind == IdentifierKind::National);
+        let is_placeholder = match kind.is_record_number() {
+            true => is_record_placeholder(&value),
+            false => {
+                is_secondary_placeholder(&value)
+                    || register == Some("social-security") && is_unissued_social_security(&value)
+            }
+        };
+        let is_authority_stated = !identifier.system.is_empty();
+        let value = identifier.value.clone();
+        Self { authority, is_authority_stated, register, value, kind, is_placeholder }
+    }
+
+    /// Its kind.
+    #[must_use]
+    pub const fn kind(&self) -> IdentifierKind {
+        self.kind
+    }
+
+    /// Whether the value stands for a missing identifier.
+    #[must_use]
+    pub const fn is_placeholder(&self) -> bool {
+        self.is_placeholder
+    }
+
+    /// Marks an identifier that too many records carry to identify anyone.
+    pub const fn mark_as_placeholder(&mut self) {
+        self.is_placeholder = true;
+    }
+
+    /// Whether both have the same value and the same assigning authority.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        let is_one_register = self.register.is_some() && self.register == other.register;
+        self.value == other.value && (is_one_register || self.has_authority_of(other))
+    }
+
+    fn has_authority_of(&self, other: &Self) -> bool {
+        let is_stated = self.is_authority_stated && other.is_authority_stated;
+        // A facility's implied authority covers its record numbers, not the SSN in PID-19.
+        let is_same_class = self.kind.is_record_number() == other.kind.is_record_number();
+        self.authority == other.authority && (is_stated || is_same_class)
+    }
+
+    /// Whether both may be the same although one of them does not name its authority.
+    fn may_be(&self, other: &Self) -> bool {
+        let could_be = |bare: &Self, other: &Self| {
+            !bare.is_authority_stated
+                && (bare.kind == IdentifierKind::Local
+                    || bare.kind.is_record_number() == other.kind.is_record_number())
+        };
+        self.value == other.value && (could_be(self, other) || could_be(other, self))
+    }
+}
+
+/// Whether one authority assigned record numbers to both, and none of these is common.
+pub(super) fn record_numbers_differ(a: &[PatientIdentifier], b: &[PatientIdentifier]) -> bool {
+    fn usable(all: &[PatientIdentifier]) -> impl Iterator<Item = &PatientIdentifier> {
+        all.iter().filter(|one| one.kind.is_record_number() && !one.is_placeholder)
+    }
+    usable(a).any(|one| {
+        let is_comparable = |other: &&PatientIdentifier| other.authority == one.authority;
+        // A common person number of the same authority does not outweigh a different MRN.
+        let is_common = |own: &PatientIdentifier| {
+            own.kind >= one.kind && usable(b).any(|other| own.is_same(other))
+        };
+        usable(b).any(|other| is_comparable(&other))
+            && !usable(a).filter(is_comparable).any(is_common)
+    })
+}
+
+/// A common identifier of an input and a record.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Link {
+    /// The less specific of the kinds that input and record give it.
+    pub(super) kind: IdentifierKind,
+    /// Whether it is the input's primary identifier.
+    pub(super) is_primary: bool,
+    /// Whether both name the same authority.
+    pub(super) is_exact: bool,
+    /// Whether the input names an authority for it.
+    pub(super) has_own_authority: bool,
+    /// Whether the input names an authority or its facility implies one.
+    pub(super) has_authority: bool,
+    /// Whether the input names an authority and that of the record's identifier is unknown.
+    is_foreign: bool,
+    pub(super) is_placeholder: bool,
+    /// Whether it is a placeholder, or different people carry it.
+    pub(super) is_shared: bool,
+}
+
+impl Link {
+    /// The strongest link. `reused` has one entry for each identifier of the input.
+    pub(super) fn strongest(
+        (input, primary): (&[PatientIdentifier], usize),
+        reused: &[bool],
+        record: &[PatientIdentifier],
+    ) -> Option<Self> {
+        let pairs = input.iter().enumerate().flat_map(|one| record.iter().map(move |b| (one, b)));
+        let links = pairs.filter_map(|((at, own), other)| {
+            let is_exact = own.is_same(other);
+            let link = Self {
+                kind: own.kind.min(other.kind),
+                is_primary: at == primary,
+                is_exact,
+                has_own_authority: own.is_authority_stated,
+                has_authority: !own.authority.is_empty(),
+                is_foreign: other.authority.is_empty() && own.is_authority_stated,
+                is_placeholder: own.is_placeholder,
+                is_shared: own.is_placeholder || reused[at],
+            };
+            // A shared identifier proposes a candidate only if the input has no better one.
+            let is_usable = link.is_primary
+                || !link.is_shared
+                || (link.kind == IdentifierKind::MedicalRecord && !link.is_placeholder);
+            ((is_exact || own.may_be(other)) && is_usable).then_some(link)
+        });
+        links.max_by_key(|link| (link.is_primary, link.rank()))
+    }
+
+    /// Orders links by strength.
+    pub(super) fn rank(&self) -> (bool, bool, bool) {
+        let is_specific = self.kind.is_record_number() && !self.is_placeholder;
+        (is_specific && self.is_exact, self.is_primary, is_specific)
+    }
+
+    /// How well the demographics must support a match by this link.
+    pub(super) const fn support_required(&self, is_record_described: bool) -> Support {
+        if self.is_shared && !self.kind.is_record_number() || self.is_placeholder {
+            return Support::Confirms;
+        }
+        match self.kind {
+            _ if self.is_foreign && !self.is_exact && is_record_described => Support::Consistent,
+            IdentifierKind::MedicalRecord => Support::Doubtful,
+            IdentifierKind::Local if self.is_primary => Support::Doubtful,
+            IdentifierKind::Secondary if !self.is_primary => Support::Consistent,
+            IdentifierKind::Local | IdentifierKind::National | IdentifierKind::Secondary => {
+                Support::Neutral
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Values that senders write when they do not have an identifier. Detection by pattern only;
+//! [`crate::identity`] also detects placeholders by reuse.
+
+/// Words that stand for a missing identifier, without punctuation.
+const WORDS: &str = "unknown unk none null nil na nv nk notknown notavailable notapplicable \
+    notprovided noid nomrn missing pending refused declined temp tbd dummy default anon \
+    anonymous anonymized anonymised selfpay uninsured unbekannt keine ohne";
+
+/// Social security numbers that were printed on specimen cards or are common examples.
+const SPECIMENS: [&str; 4] = ["078051120", "219099999", "111223333", "123121234"];
+
+/// Letters and digits in lower case.
+pub(crate) fn normalize(text: &str) -> String {
+    text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}
+
+/// Whether a normalised record number is a placeholder. Record numbers are serial, so `111` and
+/// `12345` are real ones.
+pub(crate) fn is_record_placeholder(value: &str) -> bool {
+    let consists_of = |letter: char| value.chars().all(|one| one == letter);
+    value.is_empty()
+        || WORDS.split(' ').any(|word| word == value)
+        || (value.len() >= 4 && (consists_of('0') || consists_of('x')))
+        || (value.len() >= 7 && consists_of('9'))
+}
+
+/// Whether a normalised national or insurance number is a placeholder.
+pub(crate) fn is_secondary_placeholder(value: &str) -> bool {
+    // Insurance numbers often start with a letter: X000000000.
+    let digits = value.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
+    let is_uniform = |text: &str| text.chars().all(|letter| text.starts_with(letter));
+    let is_run = |run: &str| digits.len() >= 8 && run.contains(digits);
+    let without_check_digit = digits.get(..digits.len().saturating_sub(1)).unwrap_or_default();
+    is_record_placeholder(value)
+        || is_uniform(value)
+        || (digits.len() >= 6 && is_uniform(digits))
+        || (digits.len() >= 9 && without_check_digit.bytes().all(|digit| digit == b'9'))
+        || is_run("01234567890123")
+        || is_run("09876543210")
+        || SPECIMENS.contains(&value)
+}
+
+/// Whether nine digits are no US social security number because a group is all zeros.
+pub(crate) fn is_unissued_social_security(value: &str) -> bool {
+    value.len() == 9
+        && value.bytes().all(|byte| byte.is_ascii_digit())
+        && (value.starts_with("000") || &value[3..5] == "00" || value.ends_with("0000"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholders_are_recognised_by_pattern() {
+        for value in ["999-99-9999", "444 444 4444", "123-45-6789", "X000000000", "N/A", "-", "0"] {
+            assert!(is_secondary_placeholder(&normalize(value)), "{value}");
+        }
+        for value in ["512-44-9071", "943 476 5919", "999-81-2276", "A123456780", "M42"] {
+            assert!(!is_secondary_placeholder(&normalize(value)), "{value}");
+        }
+        for (value, is_placeholder) in
+            [("000000", true), ("UNKNOWN", true), ("111", false), ("9999", false), ("0", false)]
+        {
+            assert_eq!(is_record_placeholder(&normalize(value)), is_placeholder, "{value}");
+        }
+    }
+}
