@@ -18,6 +18,8 @@ use schema_types::score::{Parameter, Score, ScoreModel, ScoreResult};
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::matching::Intent;
+
 pub use actors_core::resource::{ResourceFacts, StoredVersion, WriteMode, WriteOutcome};
 pub use actors_core::stay::FoldedStay;
 pub use schema_types::clinical::VisitName;
@@ -149,6 +151,20 @@ pub struct AdtReport {
     pub observations: Vec<Observation>,
 }
 
+impl AdtReport {
+    /// What a report with this `operation` may do to the demographics. Admissions, transfers and
+    /// other movements may not change whom the record describes; the update events may correct it.
+    #[must_use]
+    pub fn intent_of(operation: &str) -> Intent {
+        const UPDATES: [&str; 11] =
+            ["a08", "a18", "a28", "a30", "a31", "a34", "a36", "a39", "a40", "a46", "a47"];
+        match operation.strip_prefix("adt-") {
+            Some(event) if UPDATES.contains(&event) => Intent::Update,
+            Some(_) | None => Intent::Registration,
+        }
+    }
+}
+
 /// Results of one message about one patient.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservationReport {
@@ -203,6 +219,13 @@ pub struct ResourceWrite {
     /// The version that this one follows, where another interface brought it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<ForeignVersion>,
+    /// The patient as the source document describes them; checked against the record (ID-1).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<Box<DemographicsPatch>>,
+    /// Whether the client has read the version that it replaces, so that any change of the
+    /// demographics is deliberate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_deliberate: bool,
 }
 
 /// What is shown as a version of a resource although it did not come as one.
@@ -232,6 +255,8 @@ impl ResourceWrite {
             marks: AccessMarks::default(),
             plan: MonitoringPlan::default(),
             follows: None,
+            subject: None,
+            is_deliberate: false,
         }
     }
 }

@@ -11,6 +11,7 @@ mod discharge;
 mod draft;
 mod erase;
 mod flagged;
+mod identity;
 mod links;
 mod monitoring;
 mod observations;

@@ -10,6 +10,8 @@ use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE};
 pub const ENCOUNTERS_MAX: usize = 4_096;
 /// Movements of one stay. A long stay with a daily update for a year stays below.
 pub const MOVEMENTS_MAX: usize = 512;
+/// Former names of one patient that are compared, and former birth dates.
+pub const OTHER_NAMES_MAX: usize = actors_matching::limits::OTHER_NAMES_MAX;
 /// Identifiers of one patient.
 pub const IDENTIFIERS_MAX: usize = 128;
 /// Observations in one command.

@@ -1,9 +1,10 @@
-//! The person of a record as the matching engine sees it (`actors-matching`), and the index rows by
-//! which records of people who may be one are found. Compares nobody.
+//! Adapts a record to `actors-matching`: the person for the identity decision and for duplicate
+//! detection, and the index rows by which possible duplicates are found.
 
 use std::collections::BTreeSet;
 
 use actors_core::{Effect, IndexEntry};
+use actors_matching::identity::{self, Traits};
 use actors_matching::{Person, blocking_keys};
 use schema_types::patient::{Demographics, DemographicsPatch};
 use schema_types::time::Timestamp;
@@ -11,6 +12,7 @@ use schema_types::time::Timestamp;
 use crate::evolve::apply_patch;
 
 pub use actors_matching::KEYS_VERSION;
+pub use actors_matching::identity::{Contradiction, Intent};
 
 /// What is known of the person.
 #[must_use]
@@ -25,6 +27,44 @@ pub fn person(demographics: &Demographics) -> Person {
         address: demographics.address.value.clone().unwrap_or_default(),
         phones: demographics.phone.value.iter().cloned().collect(),
         identifiers: demographics.identifiers.clone(),
+        suffix: name.suffix.into(),
+        other_names: demographics.details.other_names.clone(),
+        other_birth_dates: demographics.details.other_birth_dates.clone(),
+        birth_order: demographics.details.birth_order,
+        is_unidentified: demographics.details.is_unidentified == Some(true),
+    }
+}
+
+/// Why a result, document or other input that names a person cannot be about a record (ID-1).
+#[must_use]
+pub fn contradiction(record: &Demographics, input: &Person) -> Option<Contradiction> {
+    contradiction_for(record, input, Intent::Reference)
+}
+
+/// The same for an input with any intent.
+#[must_use]
+pub fn contradiction_for(
+    record: &Demographics,
+    input: &Person,
+    intent: Intent,
+) -> Option<Contradiction> {
+    let (record, input) = (Traits::from(&person(record)), Traits::from(input));
+    let is_strict = matches!(intent, Intent::Reference | Intent::Registration);
+    if is_strict && identity::overrides_record_number(&record, &input) {
+        return Some(Contradiction::RecordNumber);
+    }
+    identity::contradiction(&record, &input, intent)
+}
+
+/// The intent of an input towards one record. A registration that was stated before the record's
+/// current name may carry what has been corrected since.
+#[must_use]
+pub fn intent_at(record: &Demographics, intent: Intent, stated_at: Timestamp) -> Intent {
+    match intent {
+        Intent::Registration | Intent::Update if stated_at < record.name.stated_at => {
+            Intent::Superseded
+        }
+        Intent::Reference | Intent::Registration | Intent::Update | Intent::Superseded => intent,
     }
 }
 

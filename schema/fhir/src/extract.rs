@@ -25,7 +25,7 @@ pub use monitoring::{EXPECTED_MAX, GRACE, TIMES_IN_A_ROW};
 pub(crate) use observation::decimal;
 pub use paths::FactPaths;
 pub(crate) use paths::text;
-pub use person::{ADDRESS_USES, NAME_USES, PHONE_USES};
+pub use person::{ADDRESS_USES, NAME_USES, PHONE_USES, demographics};
 pub use privacy::{CONFIDENTIALITY, NAMES_MAX, PROVISIONS_MAX, SENSITIVITY};
 pub use stay::{EncounterFacts, EncounterLifecycle, StayLocation};
 pub use subject::{contained_subject, nameless_subject};
@@ -107,7 +107,7 @@ pub fn extract(resource: &Resource, context: &ExtractContext) -> FhirFacts {
     match facts.resource_type {
         "Observation" => facts.observations = observation::observations(resource, &facts, context),
         "Patient" => {
-            facts.demographics = Some(person::demographics(resource.value()));
+            facts.demographics = Some(demographics(resource.value()));
             facts.links = person::links(resource.value());
         }
         "Encounter" => facts.encounter = Some(stay::encounter(resource.value())),

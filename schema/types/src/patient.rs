@@ -1,6 +1,7 @@
 //! The patient in words: events, state and the notices other entities send to a patient.
 
 mod alert;
+mod identity;
 mod monitoring;
 mod notice;
 mod trend;
@@ -27,6 +28,7 @@ pub use alert::{
     Alert, AlertCondition, AlertHandling, AlertStatus, Call, CallOutcome, CallStep, CallWay, Mute,
     Severity,
 };
+pub use identity::IdentityDetails;
 pub use monitoring::{
     CalendarRhythm, CalendarUnit, DayPart, ExpectedResult, KeptPlan, LimitSign, MonitoringPlan,
     PersonalLimit, ResultKind, Rhythm,
@@ -79,7 +81,7 @@ impl Identifier {
 pub const DECEASED_AT_UNKNOWN: Timestamp = Timestamp::MIN;
 
 /// A person's name.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct PersonName {
     /// Family name.
     pub family: String,
@@ -150,6 +152,9 @@ pub struct DemographicsPatch {
     pub phone: FieldUpdate<Phi<String>>,
     /// When the person died.
     pub deceased_at: FieldUpdate<Timestamp>,
+    /// Former names and other details for the identity decision.
+    #[serde(default, skip_serializing_if = "crate::serial::is_default")]
+    pub details: IdentityDetails,
 }
 
 /// Who the person is.
@@ -169,6 +174,9 @@ pub struct Demographics {
     pub phone: Stated<Phi<String>>,
     /// When the person died.
     pub deceased_at: Stated<Timestamp>,
+    /// Former names and other details for the identity decision.
+    #[serde(default, skip_serializing_if = "crate::serial::is_default")]
+    pub details: IdentityDetails,
 }
 
 /// Where a stay is in its life.

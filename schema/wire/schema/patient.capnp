@@ -70,6 +70,16 @@ struct DemographicsPatch {
   address @4 :TextUpdate;  # on one line
   phone @5 :TextUpdate;  # telephone
   deceasedAt @6 :TimeUpdate;  # when the person died
+  details @7 :IdentityDetails;  # to add; null: none
+}
+
+struct IdentityDetails {
+  otherNames @0 :List(PersonName);  # former names and aliases
+  otherBirthDates @1 :List(Text);  # estimated or corrected
+  isMultipleBirth @2 :Bool;
+  birthOrder @3 :UInt8;  # from 1; 0: unknown
+  isUnidentified @4 :Bool;  # the name is an alias
+  isIdentified @5 :Bool;  # stated not to be one
 }
 
 # A field's value and when it was stated; a null pointer: never stated.
@@ -110,6 +120,7 @@ struct Demographics {
   address @4 :StatedText;  # on one line
   phone @5 :StatedText;  # telephone
   deceasedAt @6 :StatedTime;  # when the person died
+  details @7 :IdentityDetails;  # null: none
 }
 
 enum EncounterStatus {

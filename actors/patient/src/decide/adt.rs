@@ -8,7 +8,7 @@ use schema_types::privacy::AccessMarks;
 
 use super::draft::Draft;
 use super::observations::{self, Origin};
-use super::{Decided, Refusal, parts, person, resources, scores, visit};
+use super::{Decided, Refusal, identity, parts, person, resources, scores, visit};
 use crate::command::AdtReport;
 use crate::event::Event;
 use crate::evolve::is_rewritable;
@@ -17,6 +17,8 @@ use crate::limits::{ENCOUNTERS_MAX, MOVEMENTS_MAX};
 pub(super) fn decide_apply_adt(draft: &mut Draft<'_>, report: AdtReport) -> Decided {
     let registration =
         if report.registers { Registration::Registered } else { Registration::Provisional };
+    let intent = AdtReport::intent_of(&report.operation);
+    identity::check(draft, &report.patch, (intent, report.stated_at))?;
     let age_changed = person::state_person(draft, registration, report.patch, report.stated_at)?;
     let mut about = ("Patient", draft.context.entity.key().to_owned());
     let mut stay = None;

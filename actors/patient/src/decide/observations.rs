@@ -17,7 +17,9 @@ use schema_types::time::Timestamp;
 
 use super::draft::Draft;
 use super::scores::{self, Touched};
-use super::{Decided, Refusal, critical, devices, flagged, links, person, resources, visit};
+use super::{
+    Decided, Refusal, critical, devices, flagged, identity, links, person, resources, visit,
+};
 use crate::command::ObservationReport;
 use crate::event::Event;
 use crate::evolve::measures::{WITHDRAWN_AT, measured_value};
@@ -26,6 +28,7 @@ use crate::found::by_code;
 use crate::limits::{
     CLOCK_AHEAD_MICROS, FUTURE_TOLERANCE_MICROS, LATE_INSTANTS_MAX, OBSERVATIONS_MAX, RESOURCES_MAX,
 };
+use crate::matching::Intent;
 use crate::state::is_known;
 use crate::view::Timeline;
 
@@ -64,8 +67,9 @@ pub(super) fn decide_record_observations(
     }
     let mut age_changed = false;
     if let Some((patch, stated_at)) = report.patch {
+        identity::check(draft, &patch, (Intent::Reference, stated_at))?;
         let patch = match draft.registration() {
-            Registration::Registered => person::additions(draft.demographics(), patch)?,
+            Registration::Registered => person::additions(draft.demographics(), patch),
             Registration::Unknown | Registration::Provisional => patch,
         };
         age_changed = person::state_person(draft, Registration::Provisional, patch, stated_at)?;

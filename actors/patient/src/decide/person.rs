@@ -1,16 +1,16 @@
 //! What is said about the person: recorded when it changes anything (PAT-6).
 
-use schema_types::error_code::ErrorCode;
 use schema_types::patient::{
-    Demographics, DemographicsPatch, FieldUpdate, PersonName, Registration, Stated,
+    Demographics, DemographicsPatch, FieldUpdate, IdentityDetails, Registration, Stated,
 };
 use schema_types::time::Timestamp;
 
 use super::draft::Draft;
-use super::{Decided, Refusal};
+use super::{Decided, Refusal, identity};
 use crate::event::Event;
 use crate::evolve::apply_patch;
-use crate::limits::{FUTURE_TOLERANCE_MICROS, IDENTIFIERS_MAX};
+use crate::limits::{FUTURE_TOLERANCE_MICROS, IDENTIFIERS_MAX, OTHER_NAMES_MAX};
+use crate::matching::Intent;
 
 /// Records a statement. A time further ahead than the tolerance counts as the tolerance's end, so
 /// that one wrong clock does not shut a field for years.
@@ -19,10 +19,14 @@ use crate::limits::{FUTURE_TOLERANCE_MICROS, IDENTIFIERS_MAX};
 pub(super) fn state_person(
     draft: &mut Draft<'_>,
     registration: Registration,
-    patch: DemographicsPatch,
+    mut patch: DemographicsPatch,
     stated_at: Timestamp,
 ) -> Decided<bool> {
     let stated_at = stated_at.min(draft.context.now.plus_micros(FUTURE_TOLERANCE_MICROS));
+    if patch.details.other_names.len() > OTHER_NAMES_MAX {
+        return Err(Refusal::limit("too many names"));
+    }
+    identity::keep_former(draft, &mut patch, stated_at);
     let before = draft.demographics();
     let mut after = before.clone();
     apply_patch(&mut after, &patch, stated_at);
@@ -36,23 +40,19 @@ pub(super) fn state_person(
     Ok(changes_age)
 }
 
-/// What a result may add to a registered person: what is not known yet. Results name people by
-/// hand, and do not rename them.
-///
-/// # Errors
-/// `PatientMismatch` when both name and birth date are another person's.
-pub(super) fn additions(
-    known: &Demographics,
-    patch: DemographicsPatch,
-) -> Decided<DemographicsPatch> {
-    if is_another_person(known, &patch) {
-        let reason = "name and birth date are those of somebody else";
-        return Err(Refusal::wrong(ErrorCode::PatientMismatch, reason));
-    }
+/// The part of a statement that a result may add to a registered person: the fields that the record
+/// lacks. A result does not rename its patient.
+pub(super) fn additions(known: &Demographics, patch: DemographicsPatch) -> DemographicsPatch {
     fn unless<T, K>(known: &Stated<K>, update: FieldUpdate<T>) -> FieldUpdate<T> {
         if known.value.is_none() { update } else { FieldUpdate::Keep }
     }
-    Ok(DemographicsPatch {
+    let birth_order = known.details.birth_order.filter(|order| *order > 0);
+    let birth_order = patch.details.birth_order.filter(|_| birth_order.is_none());
+    let details = match known.name.value {
+        Some(_) => IdentityDetails { birth_order, ..IdentityDetails::default() },
+        None => patch.details,
+    };
+    DemographicsPatch {
         identifiers: patch.identifiers,
         name: unless(&known.name, patch.name),
         birth_date: unless(&known.birth_date, patch.birth_date),
@@ -60,57 +60,24 @@ pub(super) fn additions(
         address: unless(&known.address, patch.address),
         phone: unless(&known.phone, patch.phone),
         deceased_at: unless(&known.deceased_at, patch.deceased_at),
-    })
-}
-
-/// Whether a message and a record name two people: neither of the names has anything in common, and
-/// the birth dates do not agree either.
-fn is_another_person(known: &Demographics, patch: &DemographicsPatch) -> bool {
-    let FieldUpdate::Set(name) = &patch.name else { return false };
-    let Some(known_name) = known.name.value.as_ref().filter(|known| *known != name) else {
-        return false;
-    };
-    let (said, kept) = (words(name.expose()), words(known_name.expose()));
-    let is_like = |one: &String| kept.iter().any(|other| are_alike(one, other));
-    if said.is_empty() || kept.is_empty() || said.iter().any(is_like) {
-        return false;
-    }
-    match (&patch.birth_date, &known.birth_date.value) {
-        (FieldUpdate::Set(said), Some(kept)) => !agree(said.expose(), kept.expose()),
-        (FieldUpdate::Set(_) | FieldUpdate::Keep | FieldUpdate::Clear, _) => false,
+        details,
     }
 }
 
-/// The parts of a name in plain lower-case letters, initials left out.
-fn words(name: &PersonName) -> Vec<String> {
-    let parts = std::iter::once(&name.family).chain(&name.given);
-    let words = parts.flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric()));
-    words.map(str::to_lowercase).filter(|word| word.chars().count() > 1).collect()
-}
-
-/// The same word but for a letter in four: typing errors, accents, short forms.
-fn are_alike(one: &str, other: &str) -> bool {
-    let (one, other): (Vec<char>, Vec<char>) = (one.chars().collect(), other.chars().collect());
-    let length = one.len().max(other.len());
-    if one.starts_with(&other) || other.starts_with(&one) {
-        return true;
+/// Checks the patient that a document names. A record without a name or birth date gets those of
+/// the document, so that the next document is compared with them.
+///
+/// Returns whether the birth date changed.
+pub(super) fn state_subject(draft: &mut Draft<'_>, subject: DemographicsPatch) -> Decided<bool> {
+    identity::check(draft, &subject, (Intent::Reference, Timestamp::MIN))?;
+    let known = draft.demographics();
+    if known.name.value.is_some() && known.birth_date.value.is_some() {
+        return Ok(false);
     }
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (line, letter) in one.iter().enumerate() {
-        let mut corner = std::mem::replace(&mut row[0], line + 1);
-        for (place, against) in other.iter().enumerate() {
-            let changed = corner + usize::from(letter != against);
-            corner = row[place + 1];
-            row[place + 1] = changed.min(corner + 1).min(row[place] + 1);
-        }
-    }
-    row.last().is_some_and(|distance| distance * 4 <= length)
-}
-
-/// Whether two dates can be one: as far as both say, but for one digit.
-fn agree(one: &str, other: &str) -> bool {
-    let differing = one.bytes().zip(other.bytes()).filter(|(one, other)| one != other).count();
-    differing <= 1
+    let DemographicsPatch { name, birth_date, sex, details, .. } = additions(known, subject);
+    let patch =
+        DemographicsPatch { name, birth_date, sex, details, ..DemographicsPatch::default() };
+    state_person(draft, Registration::Provisional, patch, Timestamp::MIN)
 }
 
 /// Makes a patient never heard of a provisional one.

@@ -16,20 +16,25 @@ use schema_types::time::Timestamp;
 
 use super::draft::Draft;
 use super::observations::{self, Batch, Origin};
-use super::{Decided, Refusal, adt, devices, monitoring, person};
+use super::{Decided, Refusal, adt, devices, identity, monitoring, person};
 use crate::command::{DeviceLink, EncounterFact, ResourceWrite, StoredVersion, WriteOutcome};
 use crate::event::Event;
 use crate::limits::{OBSERVATIONS_MAX, RESOURCES_MAX, WRITES_MAX};
+use crate::matching::Intent;
 
 pub(super) fn decide_store_resources(
     draft: &mut Draft<'_>,
-    writes: Vec<ResourceWrite>,
+    mut writes: Vec<ResourceWrite>,
 ) -> Decided<Vec<StoredVersion>> {
     let observations: usize = writes.iter().map(|write| write.observations.len()).sum();
     if observations > OBSERVATIONS_MAX {
         return Err(Refusal::limit("too many observations in one command"));
     }
     let current = current(draft, &writes)?;
+    let mut age_changed = false;
+    if let Some(subject) = writes.iter_mut().find_map(|write| write.subject.take()) {
+        age_changed = person::state_subject(draft, *subject)?;
+    }
     let (writes, meanings): (Vec<_>, Vec<_>) = writes.into_iter().map(split).unzip();
     let limits = WriteLimits { resources_max: RESOURCES_MAX, writes_max: WRITES_MAX };
     let plan = plan_writes(&current, writes, draft.context.now, limits).map_err(refusal)?;
@@ -37,7 +42,6 @@ pub(super) fn decide_store_resources(
         draft.push_effect(effect);
     }
     let mut batch = Batch::default();
-    let mut age_changed = false;
     let mut stored = plan.stored.into_iter();
     for (version, meaning) in plan.versions.iter().zip(meanings) {
         if version.outcome == WriteOutcome::Unchanged {
@@ -117,6 +121,7 @@ struct Meaning {
     device_links: Vec<DeviceLink>,
     marks: AccessMarks,
     plan: MonitoringPlan,
+    is_deliberate: bool,
 }
 
 fn split(write: ResourceWrite) -> (resource::ResourceWrite, Meaning) {
@@ -124,7 +129,9 @@ fn split(write: ResourceWrite) -> (resource::ResourceWrite, Meaning) {
     let (observations, demographics) = (write.observations, write.demographics);
     let (encounter, device_links) = (write.encounter, write.device_links);
     let (marks, plan) = (write.marks, write.plan);
-    let meaning = Meaning { observations, demographics, encounter, device_links, marks, plan };
+    let is_deliberate = write.is_deliberate || if_match.is_some();
+    let meaning =
+        Meaning { observations, demographics, encounter, device_links, marks, plan, is_deliberate };
     (resource::ResourceWrite { key, mode, body, if_match, facts }, meaning)
 }
 
@@ -137,6 +144,9 @@ fn apply(
 ) -> Decided<bool> {
     let mut age_changed = false;
     if let Some((patch, stated_at)) = meaning.demographics {
+        if !meaning.is_deliberate {
+            identity::check(draft, &patch, (Intent::Update, stated_at))?;
+        }
         age_changed = person::state_person(draft, Registration::Registered, patch, stated_at)?;
     }
     person::make_provisional(draft);

@@ -4,6 +4,7 @@
 use schema_types::patient::{Demographics, DemographicsPatch, FieldUpdate, Registration, Stated};
 use schema_types::time::Timestamp;
 
+use crate::limits::OTHER_NAMES_MAX;
 use crate::state::State;
 
 pub(super) fn evolve_demographics_stated(
@@ -37,12 +38,37 @@ pub(crate) fn apply_patch(
             identifiers.insert(place, identifier.clone());
         }
     }
+    let is_current = stated_at >= demographics.name.stated_at;
+    let renames = matches!(&patch.name, FieldUpdate::Set(name) if demographics.name.value.as_ref() != Some(name));
+    let (details, stated) = (&mut demographics.details, &patch.details);
+    if is_current && (renames || stated.is_unidentified.is_some()) {
+        details.is_unidentified = stated.is_unidentified.filter(|is_alias| *is_alias);
+    }
+    details.birth_order = match stated.birth_order {
+        Some(order @ 1..) if is_current => Some(order),
+        order => details.birth_order.filter(|order| *order > 0).or(order).or(details.birth_order),
+    };
     state_field(&mut demographics.name, &patch.name, stated_at);
     state_field(&mut demographics.birth_date, &patch.birth_date, stated_at);
     state_field(&mut demographics.sex, &patch.sex, stated_at);
     state_field(&mut demographics.address, &patch.address, stated_at);
     state_field(&mut demographics.phone, &patch.phone, stated_at);
     state_field(&mut demographics.deceased_at, &patch.deceased_at, stated_at);
+    let details = &mut demographics.details;
+    add_others(&mut details.other_names, &stated.other_names, &demographics.name);
+    add_others(&mut details.other_birth_dates, &stated.other_birth_dates, &demographics.birth_date);
+}
+
+/// Keeps the values other than the current one, sorted. Beyond the limit a value is not added; it
+/// remains in the journal, and an input that uses it is quarantined.
+fn add_others<T: Clone + Ord>(others: &mut Vec<T>, added: &[T], current: &Stated<T>) {
+    others.retain(|value| current.value.as_ref() != Some(value));
+    for value in added.iter().filter(|value| current.value.as_ref() != Some(value)) {
+        if let (Err(position), true) = (others.binary_search(value), others.len() < OTHER_NAMES_MAX)
+        {
+            others.insert(position, value.clone());
+        }
+    }
 }
 
 fn state_field<T: Clone>(field: &mut Stated<T>, update: &FieldUpdate<T>, stated_at: Timestamp) {

@@ -2,7 +2,8 @@
 //! out is kept, since FHIR has no explicit deletion of an element.
 
 use schema_types::patient::{
-    AdministrativeSex, DECEASED_AT_UNKNOWN, DemographicsPatch, FieldUpdate, Identifier, PersonName,
+    AdministrativeSex, DECEASED_AT_UNKNOWN, DemographicsPatch, FieldUpdate, Identifier,
+    IdentityDetails, PersonName,
 };
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -13,7 +14,9 @@ use super::{PatientLink, PatientLinkRole};
 use crate::reference::Reference;
 use crate::time::{parse_date, parse_date_time};
 
-pub(super) fn demographics(patient: &Value) -> DemographicsPatch {
+/// What a Patient resource states about the person.
+#[must_use]
+pub fn demographics(patient: &Value) -> DemographicsPatch {
     let birth_date = text(patient, "birthDate");
     DemographicsPatch {
         identifiers: identifiers(patient),
@@ -23,6 +26,22 @@ pub(super) fn demographics(patient: &Value) -> DemographicsPatch {
         address: set(preferred(patient, "address", ADDRESS_USES).and_then(address).map(Phi::new)),
         phone: set(phone(patient).map(Phi::new)),
         deceased_at: deceased(patient),
+        details: details(patient),
+    }
+}
+
+/// Further names, a multiple birth, and whether the present name is an alias.
+fn details(patient: &Value) -> IdentityDetails {
+    let current = preferred(patient, "name", NAME_USES);
+    let others = list(patient, "name").iter().filter(|name| Some(*name) != current);
+    let order = patient.get("multipleBirthInteger").and_then(Value::as_u64);
+    let is_multiple = patient.get("multipleBirthBoolean").and_then(Value::as_bool) == Some(true);
+    let is_alias = current.is_some_and(|name| matches!(text(name, "use"), "anonymous" | "temp"));
+    IdentityDetails {
+        other_names: others.filter_map(person_name).map(Phi::new).collect(),
+        other_birth_dates: Vec::new(),
+        birth_order: order.and_then(|order| u8::try_from(order).ok()).or(is_multiple.then_some(0)),
+        is_unidentified: is_alias.then_some(true),
     }
 }
 

@@ -114,6 +114,7 @@ fn people() {
         address: stated("1 Road, Town".to_owned().into()),
         phone: stated("555".to_owned().into()),
         deceased_at: stated(Timestamp::from_unix_seconds(5)),
+        details: Default::default(),
     };
     let patch = read_back(render_patient("p1", &person, VERSION)).demographics.unwrap();
     assert_eq!(patch.identifiers[0].system, "urn:medulla:authority:HOSP-A");

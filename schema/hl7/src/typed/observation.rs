@@ -87,7 +87,8 @@ impl<'m> Decoder<'m> {
                 encounter,
                 pids: vec![pid.sequence()],
             };
-            match all.iter_mut().find(|one| one.patient.key == results.patient.key) {
+            // A PID that describes another person under the same number is decided separately.
+            match all.iter_mut().find(|one| one.patient.is_repeated_by(&results.patient)) {
                 Some(same) => same.extend(results),
                 None => all.push(results),
             }

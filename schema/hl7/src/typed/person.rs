@@ -3,7 +3,8 @@
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::qualified_name;
 use schema_types::patient::{
-    AdministrativeSex, DECEASED_AT_UNKNOWN, DemographicsPatch, FieldUpdate, Identifier, PersonName,
+    AdministrativeSex, DECEASED_AT_UNKNOWN, DemographicsPatch, FieldUpdate, Identifier,
+    IdentityDetails, PersonName,
 };
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -13,6 +14,21 @@ use crate::error::Hl7Error;
 use crate::limits::FUTURE_TOLERANCE_MICROS_MAX;
 use crate::message::{FieldPart, Presence, Segment};
 use crate::time::parse_date;
+
+impl PatientIdentity {
+    /// Whether a later PID of a message has the same number and adds nothing that could differ.
+    pub(super) fn is_repeated_by(&self, later: &Self) -> bool {
+        fn repeats<T: PartialEq>(first: &FieldUpdate<T>, later: &FieldUpdate<T>) -> bool {
+            first == later || *later == FieldUpdate::Keep
+        }
+        let (first, patch) = (&self.patch, &later.patch);
+        self.key == later.key
+            && later.numbers.iter().all(|number| self.numbers.contains(number))
+            && repeats(&first.name, &patch.name)
+            && repeats(&first.birth_date, &patch.birth_date)
+            && patch.details.birth_order.is_none_or(|one| first.details.birth_order == Some(one))
+    }
+}
 
 impl Decoder<'_> {
     /// The person in a PID segment. `pv1` has the number of the stay, which is no number of a
@@ -123,9 +139,11 @@ impl Decoder<'_> {
     }
 
     fn patch(&self, pid: &Segment<'_>, identifiers: &[Identifier]) -> DemographicsPatch {
+        let name = name_of(&pid.field(5));
         DemographicsPatch {
             identifiers: identifiers.to_vec(),
-            name: name_of(&pid.field(5)),
+            details: details_of(pid, &name),
+            name,
             birth_date: self.birth_date(pid),
             sex: sex_of(&pid.field(8)),
             address: address_of(&pid.field(11)),
@@ -189,17 +207,47 @@ fn name_of(field: &FieldPart<'_>) -> FieldUpdate<Phi<PersonName>> {
     let Some(name) = legal.or_else(|| field.repetitions().find(|name| has_name(name))) else {
         return FieldUpdate::Keep;
     };
+    person_name(&name).map_or(FieldUpdate::Clear, FieldUpdate::Set)
+}
+
+fn person_name(name: &FieldPart<'_>) -> Option<Phi<PersonName>> {
     let given: Vec<String> = [2, 3]
         .map(|number| name.component(number).value())
         .into_iter()
         .filter(|text| !text.is_empty())
         .collect();
-    let family = family_of(&name).value();
+    let family = family_of(name).value();
     if family.is_empty() && given.is_empty() {
-        return FieldUpdate::Clear;
+        return None;
     }
     let [suffix, prefix] = [4, 5].map(|number| name.component(number).value());
-    FieldUpdate::Set(Phi::new(PersonName { family, given, prefix, suffix }))
+    Some(Phi::new(PersonName { family, given, prefix, suffix }))
+}
+
+/// Further names (PID-5, PID-9), multiple birth (PID-24, PID-25) and unknown identity (PID-31).
+fn details_of(pid: &Segment<'_>, current: &FieldUpdate<Phi<PersonName>>) -> IdentityDetails {
+    let (names, aliases) = (pid.field(5), pid.field(9));
+    let mut other_names = Vec::new();
+    if names.repetitions().nth(1).is_some() || !aliases.is_empty() {
+        // Type P is the name of the partner.
+        let all = names.repetitions().chain(aliases.repetitions());
+        let own = all.filter(|name| name.component(7).value() != "P");
+        other_names.extend(own.filter_map(|name| person_name(&name)));
+        other_names.retain(|name| !matches!(current, FieldUpdate::Set(same) if same == name));
+    }
+    let flag = |field: usize| match pid.field(field).value().as_str() {
+        "Y" | "y" => Some(true),
+        "N" | "n" => Some(false),
+        _ => None,
+    };
+    let order = pid.field(25).value().trim().parse::<u8>().ok();
+    // Some senders give every single child the birth order 1.
+    let birth_order = match flag(24) {
+        Some(true) => Some(order.unwrap_or(0)),
+        Some(false) => None,
+        None => order.filter(|order| *order > 0),
+    };
+    IdentityDetails { other_names, birth_order, is_unidentified: flag(31), ..Default::default() }
 }
 
 fn family_of<'m>(name: &FieldPart<'m>) -> FieldPart<'m> {

@@ -1,8 +1,8 @@
 //! Conversions of what is known and what is said about a person.
 
 use schema_types::patient::{
-    AdministrativeSex, Demographics, DemographicsPatch, FieldUpdate, Identifier, PersonName,
-    Registration, Stated,
+    AdministrativeSex, Demographics, DemographicsPatch, FieldUpdate, Identifier, IdentityDetails,
+    PersonName, Registration, Stated,
 };
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -75,6 +75,38 @@ fn text(text: &Phi<String>) -> &str {
     text.expose().as_str()
 }
 
+fn write_details(mut builder: wire::identity_details::Builder<'_>, details: &IdentityDetails) {
+    put_list!(builder.init_other_names, &details.other_names, write_other_name);
+    if !details.other_birth_dates.is_empty() {
+        let dates: Vec<String> =
+            details.other_birth_dates.iter().map(|date| date.expose().clone()).collect();
+        write_texts(builder.reborrow().init_other_birth_dates(list_length(dates.len())), &dates);
+    }
+    builder.set_is_multiple_birth(details.birth_order.is_some());
+    builder.set_birth_order(details.birth_order.unwrap_or(0));
+    builder.set_is_unidentified(details.is_unidentified == Some(true));
+    builder.set_is_identified(details.is_unidentified == Some(false));
+}
+
+/// The family name is set even when it is empty: an element of a list must take space.
+fn write_other_name(mut builder: wire::person_name::Builder<'_>, name: &Phi<PersonName>) {
+    if name.expose().family.is_empty() {
+        builder.set_family("");
+    }
+    write_name(builder, name.expose());
+}
+
+fn read_details(reader: wire::identity_details::Reader<'_>) -> Result<IdentityDetails, WireError> {
+    let is_stated = reader.get_is_unidentified() || reader.get_is_identified();
+    let dates: Vec<String> = read_texts(reader.get_other_birth_dates()?)?;
+    Ok(IdentityDetails {
+        other_names: read_list(reader.get_other_names(), read_name)?,
+        other_birth_dates: dates.into_iter().map(Phi::new).collect(),
+        birth_order: reader.get_is_multiple_birth().then(|| reader.get_birth_order()),
+        is_unidentified: is_stated.then(|| reader.get_is_unidentified()),
+    })
+}
+
 /// Writes an update unless it says nothing: null stands for `Keep`.
 macro_rules! put_update {
     ($builder:ident.$init:ident.$set:ident, $update:expr, |$value:ident| $wire_value:expr) => {
@@ -105,6 +137,9 @@ pub(super) fn write_patch(
     put_update!(builder.init_deceased_at.set_set_unix_micros, patch.deceased_at, |at| {
         at.unix_micros()
     });
+    if patch.details != IdentityDetails::default() {
+        write_details(builder.init_details(), &patch.details);
+    }
 }
 
 fn read_text_update(
@@ -164,6 +199,7 @@ pub(super) fn read_patch(
         address: read_text_update(reader.get_address())?,
         phone: read_text_update(reader.get_phone())?,
         deceased_at: read_time_update(reader.get_deceased_at()?)?,
+        details: read_details(reader.get_details()?)?,
     })
 }
 
@@ -201,6 +237,9 @@ pub(super) fn write_demographics(
     put_stated!(builder.init_deceased_at, person.deceased_at, |stated, at| {
         stated.set_unix_micros(at.unix_micros())
     });
+    if person.details != IdentityDetails::default() {
+        write_details(builder.init_details(), &person.details);
+    }
 }
 
 fn read_stated_text(
@@ -262,5 +301,6 @@ pub(super) fn read_demographics(
         address: stated!(reader, has_address, get_address, read_stated_text),
         phone: stated!(reader, has_phone, get_phone, read_stated_text),
         deceased_at: stated!(reader, has_deceased_at, get_deceased_at, read_stated_time),
+        details: read_details(reader.get_details()?)?,
     })
 }

@@ -56,6 +56,7 @@ fn patch() -> DemographicsPatch {
         address: FieldUpdate::Clear,
         phone: FieldUpdate::Keep,
         deceased_at: FieldUpdate::Set(at(7200)),
+        details: Default::default(),
     }
 }
 
@@ -68,6 +69,7 @@ fn clearing_patch() -> DemographicsPatch {
         address: FieldUpdate::Set(phi("1 Main Street")),
         phone: FieldUpdate::Set(phi("")),
         deceased_at: FieldUpdate::Clear,
+        details: Default::default(),
     }
 }
 
@@ -410,6 +412,7 @@ fn full_state() -> PatientState {
             address: stated(None, 5),
             phone: Stated::default(),
             deceased_at: stated(Some(at(7200)), 6),
+            details: Default::default(),
         },
         encounters: BTreeMap::from([
             (EncounterId::new("V0004711"), Box::new(stay)),

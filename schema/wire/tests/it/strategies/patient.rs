@@ -65,6 +65,15 @@ impl Tape {
         Stated { value: self.option(read), stated_at: self.time() }
     }
 
+    fn details(&mut self) -> schema_types::patient::IdentityDetails {
+        schema_types::patient::IdentityDetails {
+            other_names: self.list(Self::name),
+            other_birth_dates: self.list(Self::phi),
+            birth_order: self.option(Self::byte),
+            is_unidentified: self.pick(&[None, Some(true), Some(false)]),
+        }
+    }
+
     fn patch(&mut self) -> DemographicsPatch {
         DemographicsPatch {
             identifiers: self.list(Self::identifier),
@@ -74,6 +83,7 @@ impl Tape {
             address: self.update(Self::phi),
             phone: self.update(Self::phi),
             deceased_at: self.update(Self::time),
+            details: self.details(),
         }
     }
 
@@ -86,6 +96,7 @@ impl Tape {
             address: self.stated(Self::phi),
             phone: self.stated(Self::phi),
             deceased_at: self.stated(Self::time),
+            details: self.details(),
         }
     }
 

@@ -255,6 +255,7 @@ impl Seed {
             address: FieldUpdate::Clear,
             phone: FieldUpdate::Set(Phi::new(self.text.clone())),
             deceased_at: FieldUpdate::Set(self.at()),
+            details: Default::default(),
         }
     }
 
