@@ -31,6 +31,7 @@ use serde_json::Value;
 
 use crate::error::ApiError;
 use crate::gateway::Gateway;
+use crate::identity::DescribedPatient;
 
 pub(crate) use answers::x12_answers;
 pub(crate) use images::{Keeper, images_follow_patient};
@@ -103,15 +104,16 @@ pub enum Change {
     Updated,
 }
 
-/// The record of the person whom a Patient resource describes; `None`: nobody knows them yet.
+/// The record of the patient whom a Patient resource describes (ID-1); `None` for a new patient.
 ///
 /// # Errors
-/// `MED-FILE-007` when the resource has no identifier, or its identifiers lead to several persons
-/// or to somebody with another name and birth date.
+/// `MED-FILE-007` when the resource has no identifier or conflicts with a record.
 pub async fn person(
     gateway: &Gateway,
     (place, resource): (&str, &Value),
 ) -> Result<Option<EntityId>, ApiError> {
     let snapshot = gateway.runtime.snapshot().await?;
-    known::person(gateway, &*snapshot, (place, resource)).await
+    let described = DescribedPatient::of(resource);
+    let found = known::person(gateway, &*snapshot, (place, &described)).await?;
+    Ok(found.is_known.then_some(found.survivor))
 }

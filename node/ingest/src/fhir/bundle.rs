@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use actors_patient::command::WriteMode;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
-use schema_fhir::bundle::{BundleEntry, BundleKind, Method};
+use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Target};
 use schema_fhir::{BundlePlan, FhirError, Resource, check_entries, entry_texts};
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
@@ -207,6 +207,15 @@ pub(crate) async fn plan_entry(
     let (Some(resource_type), Some(id)) = (entry.resource_type(), entry.id.clone()) else {
         return unsupported("the entry names no resource");
     };
+    let condition = match &entry.target {
+        Target::Conditional { query, .. } => Some(query),
+        Target::Type(_) | Target::Instance { .. } | Target::Other(_) => {
+            entry.if_none_exist.as_ref()
+        }
+    };
+    if let (Some(condition), Some(resource)) = (condition, &entry.resource) {
+        whom::check_condition((&exchange.gateway, snapshot), (&id, condition), resource).await?;
+    }
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
     if names.found.contains(&entry.index) {
         return Ok(EntryPlan::Found(key));

@@ -14,7 +14,7 @@ use super::patch::{Patch, patch};
 use super::plan::{WriteRequest, content_digest, plan, plan_delete};
 use super::store::store;
 use super::write::{WriteAttempt, WriteResult, checked, delete, try_to_store};
-use super::{conditional, index};
+use super::{conditional, index, whom};
 use crate::error::ApiError;
 use crate::gateway::Gateway;
 use crate::http::limits::CONDITIONAL_DELETES_MAX;
@@ -66,7 +66,10 @@ pub(super) async fn update(
                 let problem = FhirError::new(ErrorCode::FhirStructure, &path, reason);
                 return Err(problem.with_status(400).into());
             }
-            (Some(_), _) => (WriteMode::Update, None),
+            (Some(id), _) => {
+                whom::check_condition((gateway, &*snapshot), (id, query), &sent).await?;
+                (WriteMode::Update, None)
+            }
             (None, own) => {
                 if let Some(own) = own {
                     check_is_free(gateway, &*snapshot, (resource_type, own)).await?;

@@ -1,13 +1,14 @@
 //! The context of one FHIR request behind the handlers: the caller, the idempotency key, the
 //! archived bytes, and the preferred form of the answer.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use actors_runtime::{Attachments, SubmitError, Urgency};
 use bytes::Bytes;
 use schema_fhir::{ExtractContext, FhirLimits};
 use schema_types::ids::{CommandId, EntityId, EntityKind, MessageDigest, SourceId};
+use schema_types::patient::DemographicsPatch;
 use schema_types::time::Timestamp;
 
 use super::backoff::Backoff;
@@ -55,6 +56,8 @@ pub(crate) struct Exchange {
     pub(crate) is_archived: AtomicBool,
     /// Whether it brings what others decided, in any order: a batch, or what no FHIR client sent.
     pub(crate) is_record: AtomicBool,
+    /// The patients as a source document describes them; each write to one is checked (ID-1).
+    pub(crate) subjects: BTreeMap<EntityId, DemographicsPatch>,
 }
 
 impl Exchange {
@@ -83,6 +86,7 @@ impl Exchange {
             keeps_refused: false,
             patience: Backoff::NONE,
             is_record: AtomicBool::new(true),
+            subjects: Default::default(),
         }
     }
 

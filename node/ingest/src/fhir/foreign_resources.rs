@@ -5,23 +5,23 @@
 use std::collections::BTreeMap;
 
 use actors_patient::Patient;
-use actors_patient::state::has_person;
+use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
-use actors_runtime::load::{self, Loaded};
+use actors_runtime::load;
 use actors_store::{Mutation, Snapshot, keys};
 use bytes::Bytes;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Target};
 use schema_fhir::server::{is_same_server, name_of};
 use schema_fhir::{BundlePlan, Reference, Resource};
 use schema_types::ids::MessageDigest;
+use schema_types::patient::Identifier;
 use serde_json::Value;
 
 use super::bundle_names::EntryNames;
 use super::exchange::Exchange;
-use super::read::person;
 use super::{index, stored};
 use crate::error::ApiError;
-use crate::identity::{NameMatch, patient_named};
+use crate::identity::{DescribedPatient, NameMatch, patient_named};
 
 /// A resource by the type and id that its server gives it.
 type ForeignKey = (&'static str, String);
@@ -179,9 +179,12 @@ impl ForeignResources<'_> {
         if newest.meta.digest == digest {
             return Ok(false);
         }
-        let patient = subject_of(sent).and_then(|subject| {
+        if *resource_type == "Patient" {
+            return self.is_somebody_else(id, sent).await;
+        }
+        let patient = subject_of(sent).map(|subject| {
             let named = self.patients.get(&(origin_of(base), subject.clone()));
-            Some(named.cloned().unwrap_or(subject)).filter(|_| *resource_type != "Patient")
+            named.cloned().unwrap_or(subject)
         });
         if patient.is_some_and(|patient| owner.entity != gateway.patient(&patient)) {
             return Ok(true);
@@ -189,20 +192,24 @@ impl ForeignResources<'_> {
         Ok(stored::json(&newest).is_some_and(|body| contradict(&body, sent)))
     }
 
-    /// The same for a patient who is known by other interfaces only.
+    /// The same for a patient, by the identity decision (ID-1).
     async fn is_somebody_else(&self, id: &str, sent: &Value) -> Result<bool, ApiError> {
         let gateway = &self.exchange.gateway;
         let patient = match patient_named(gateway, self.snapshot, id).await? {
             NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient,
             NameMatch::Several(_) => return Ok(true),
         };
-        let Loaded { state, sequence, .. } = load::load::<Patient>(self.snapshot, &patient).await?;
-        if !has_person(&state) {
-            return Ok(false);
+        let state = load::load::<Patient>(self.snapshot, &patient).await?.state;
+        let (known, described) = (&state.demographics.identifiers, DescribedPatient::of(sent));
+        let is_common = |one: &Identifier| known.iter().any(|other| other.value == one.value);
+        let stated = &described.identifiers;
+        if !known.is_empty() && !stated.is_empty() && !stated.iter().any(is_common) {
+            return Ok(true);
         }
-        let known = gateway.registry.current(gateway).await?;
-        let version = (sequence, self.exchange.received_at);
-        Ok(contradict(&person(id, &state, version, &known.authorities).resource, sent))
+        // An equal id alone is no reason to accept a correction.
+        let intent = if stated.iter().any(is_common) { Intent::Update } else { Intent::Reference };
+        let conflict = described.verify((gateway, self.snapshot), (&patient, intent), &|_| false);
+        Ok(conflict.await?.is_some())
     }
 
     /// Says of references to patients whom the collection does not bring that they are the other

@@ -1,18 +1,17 @@
 //! Which entity owns a resource: its patient, its device, or the directory of its type. A patient
 //! who has only been referred to so far is a valid owner, because messages may arrive in any order.
 
-use std::collections::BTreeSet;
-
+use actors_patient::matching::Contradiction;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_fhir::extract::{contained_subject, nameless_subject};
 use schema_fhir::{FhirError, FhirFacts, Reference, Resource};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{identified, index};
 use crate::gateway::Gateway;
+use crate::identity::DescribedPatient;
 
 /// Types that name many or any party: a logical reference that nobody answers to means that they
 /// belong to no patient.
@@ -85,29 +84,25 @@ pub(crate) async fn place(
     Ok(gateway.directory_of(facts.resource_type, id))
 }
 
-/// The patient that a resource brings along, when one here carries an identifier of theirs.
+/// The existing patient whom a contained Patient or a logical reference describes (ID-1).
 async fn known_person(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
     facts: &FhirFacts,
     person: &Value,
 ) -> Result<Option<EntityId>, OwnerError> {
-    let mut known = BTreeSet::new();
-    for (system, value) in index::identifiers(person) {
-        let system = Some(system).filter(|system| !system.is_empty());
-        known.extend(identified::patients(gateway, snapshot, (system, value)).await?);
+    let described = DescribedPatient::of(person);
+    if described.identifiers.is_empty() {
+        return Ok(None);
     }
-    only_one(facts, known)
-}
-
-fn only_one(facts: &FhirFacts, known: BTreeSet<EntityId>) -> Result<Option<EntityId>, OwnerError> {
-    let mut known = known.into_iter();
-    match (known.next(), known.next()) {
-        (only, None) => Ok(only),
-        (_, Some(_)) => {
+    match described.resolve(gateway, snapshot).await? {
+        Ok(found) if !found.is_known => Ok(None),
+        Ok(found) if found.others.is_empty() => Ok(Some(found.patient)),
+        Ok(_) | Err(Contradiction::Ambiguous) => {
             let reason = "the identifier in the reference belongs to more than one patient";
             refuse(facts, ErrorCode::PatientAmbiguous, reason)
         }
+        Err(conflict) => refuse(facts, ErrorCode::PatientMismatch, conflict.reason()),
     }
 }
 
@@ -127,10 +122,9 @@ pub(crate) async fn patient_of(
     match reference {
         Reference::Local { resource_type: "Patient", id } => Ok(Some(gateway.patient(id))),
         Reference::Identifier { resource_type, system, value } => {
-            let system = Some(system.as_str()).filter(|system| !system.is_empty());
-            let known = identified::patients(gateway, snapshot, (system, value)).await?;
+            let person = json!({ "identifier": [{ "system": system, "value": value }] });
             let is_a_patient = *resource_type == Some("Patient");
-            match only_one(facts, known)? {
+            match known_person(gateway, snapshot, facts, &person).await? {
                 Some(patient) => Ok(Some(patient)),
                 None if !is_a_patient && is_loose(facts.resource_type) => Ok(None),
                 None => {

@@ -321,6 +321,8 @@ fn write(
     if owner.kind() != EntityKind::Patient {
         return write;
     }
+    write.subject = exchange.subjects.get(owner).cloned().map(Box::new);
+    write.is_deliberate = wanted.if_match.is_some() && facts.demographics.is_some();
     write.observations = std::mem::take(&mut facts.observations);
     for observation in &mut write.observations {
         let position = &observation.provenance.position;

@@ -133,6 +133,7 @@ fn exchange(app: &Arc<App>, sent: &RawWrite, base_url: &str) -> Exchange {
         patience: Backoff::NONE,
         is_archived: AtomicBool::new(false),
         is_record: AtomicBool::new(false),
+        subjects: Default::default(),
         gateway,
     }
 }

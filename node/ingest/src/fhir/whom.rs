@@ -4,20 +4,19 @@
 
 use std::collections::BTreeMap;
 
-use actors_patient::Patient;
 use actors_patient::command::WriteMode;
-use actors_runtime::load;
+use actors_patient::matching::Intent;
 use actors_store::Snapshot;
 use schema_fhir::bundle::BundleEntry;
-use schema_fhir::{FhirError, Resource, extract};
+use schema_fhir::{FhirError, Resource};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
-use schema_types::patient::{Demographics, DemographicsPatch, FieldUpdate};
 
 use super::exchange::Exchange;
 use crate::error::ApiError;
 use crate::gateway::Gateway;
-use crate::identity::{NameMatch, SEVERAL, patient_named};
+use crate::http::request::pairs;
+use crate::identity::{DescribedPatient, NameMatch, SEVERAL, patient_named};
 
 /// The patient of a question; of who is not known there is nothing.
 ///
@@ -104,12 +103,12 @@ async fn described(
     if patient.key() == id {
         return Ok(patient);
     }
-    let known = load::load::<Patient>(snapshot, &patient).await?.state.demographics;
-    let said = extract(resource, &exchange.extract_context()).demographics;
-    if said.is_some_and(|said| is_somebody_else(&known, &said, id)) {
-        let reason = "the id is the record number of somebody else";
-        let problem = FhirError::new(ErrorCode::PatientMismatch, PLACE, reason);
-        return Err(problem.with_status(409).into());
+    let described = DescribedPatient::of(resource.value());
+    let carries_id = described.identifiers.iter().any(|one| one.value.expose() == id);
+    let intent = if carries_id { Intent::Update } else { Intent::Reference };
+    let selected = (&patient, intent);
+    if described.verify((&exchange.gateway, snapshot), selected, &|_| false).await?.is_some() {
+        return Err(mismatch(PLACE, "the id is the record number of another patient"));
     }
     Ok(patient)
 }
@@ -127,24 +126,31 @@ pub(crate) fn about_a_stranger(index: usize) -> ApiError {
     FhirError::new(ErrorCode::FhirReference, &place, reason).into()
 }
 
-/// Whether neither number, name nor birth date speaks for one person and something against it.
-fn is_somebody_else(known: &Demographics, said: &DemographicsPatch, number: &str) -> bool {
-    !said.identifiers.iter().any(|one| one.value.expose() == number) && speaks_against(known, said)
+/// Rejects a Patient resource that contradicts the record which its condition found (ID-1): the
+/// condition may name a placeholder, a relative's insurance number or a common name.
+///
+/// # Errors
+/// `MED-PAT-008`, or why the store cannot be read.
+pub(super) async fn check_condition(
+    (gateway, snapshot): (&Gateway, &dyn Snapshot),
+    (id, condition): (&str, &str),
+    resource: &Resource,
+) -> Result<(), ApiError> {
+    if resource.resource_type() != "Patient" {
+        return Ok(());
+    }
+    let stated = pairs(condition)?;
+    let tokens = stated.iter().filter(|(name, _)| name.starts_with("identifier"));
+    let values: Vec<&str> = tokens.flat_map(|(_, token)| token.split([',', '|'])).collect();
+    let selected = (&gateway.patient(id), Intent::Update);
+    let described = DescribedPatient::of(resource.value());
+    let selects = |value: &str| values.contains(&value);
+    match described.verify((gateway, snapshot), selected, &selects).await? {
+        Some(conflict) => Err(mismatch("Patient", conflict.reason())),
+        None => Ok(()),
+    }
 }
 
-/// Whether name or birth date are another person's, and neither is this one's.
-pub(crate) fn speaks_against(known: &Demographics, said: &DemographicsPatch) -> bool {
-    let name = match (&said.name, &known.name.value) {
-        (FieldUpdate::Set(said), Some(known)) => {
-            let plain = |name: &str| name.trim().to_lowercase();
-            Some(plain(&said.expose().family) == plain(&known.expose().family))
-        }
-        (FieldUpdate::Set(_) | FieldUpdate::Keep | FieldUpdate::Clear, _) => None,
-    };
-    let born = match (&said.birth_date, &known.birth_date.value) {
-        (FieldUpdate::Set(said), Some(known)) => Some(said.expose() == known.expose()),
-        (FieldUpdate::Set(_) | FieldUpdate::Keep | FieldUpdate::Clear, _) => None,
-    };
-    let signs = [name, born];
-    signs.contains(&Some(false)) && !signs.contains(&Some(true))
+fn mismatch(place: &str, reason: &str) -> ApiError {
+    FhirError::new(ErrorCode::PatientMismatch, place, reason).with_status(409).into()
 }

@@ -130,6 +130,7 @@ async fn try_to_create(
     if let Some(query) = if_none_exist {
         let condition = (resource_type, query);
         if let Some(id) = conditional_write::only_match(gateway, &*snapshot, condition).await? {
+            super::whom::check_condition((gateway, &*snapshot), (&id, query), resource).await?;
             let tenant = &gateway.tenant;
             let owner = index::owner(&*snapshot, tenant, resource_type, &id).await?;
             let directory = || gateway.directory(resource_type);

@@ -1,21 +1,16 @@
 //! What is there already of what a file speaks of.
 
-use std::collections::BTreeSet;
-
-use actors_patient::Patient;
-use actors_runtime::load;
 use actors_store::Snapshot;
 use schema_drafts::Part;
-use schema_fhir::{ExtractContext, FhirError, Resource, extract};
+use schema_fhir::FhirError;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
 use crate::error::ApiError;
-use crate::fhir::whom::speaks_against;
-use crate::fhir::{derived, identified, index, stored};
+use crate::fhir::{derived, index, stored};
 use crate::gateway::Gateway;
+use crate::identity::{DescribedPatient, ResolvedPatient};
 
 /// The system of the tag that says when a sender wrote what a resource says, in microseconds.
 pub(crate) const STATED_AT: &str = "urn:medulla:stated-at";
@@ -37,53 +32,22 @@ pub(super) fn rename_authorities(part: &mut Part, called: &dyn Fn(&str) -> Optio
     }
 }
 
-/// The record of the person whom a Patient draft describes; `None`: nobody knows them yet.
+/// The identity decision for a Patient draft (ID-1).
 ///
 /// # Errors
-/// `MED-FILE-007` when it has no identifier, when its identifiers lead to several persons, or to
-/// one with another name and birth date.
+/// `MED-FILE-007` when the draft has no identifier or conflicts with a record.
 pub(super) async fn person(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    (place, resource): (&str, &Value),
-) -> Result<Option<EntityId>, ApiError> {
-    let refuse = |reason: &str| {
-        let problem = FhirError::new(ErrorCode::FilePerson, place, reason);
-        Err(ApiError::from(problem.with_status(409)))
+    (place, described): (&str, &DescribedPatient),
+) -> Result<ResolvedPatient, ApiError> {
+    let reject = |reason: &str| {
+        ApiError::from(FhirError::new(ErrorCode::FilePerson, place, reason).with_status(409))
     };
-    let identifiers = index::identifiers(resource);
-    if identifiers.is_empty() {
-        return refuse("the person has no identifier by which a record could be found");
+    if described.identifiers.is_empty() {
+        return Err(reject("the person has no identifier by which a record could be found"));
     }
-    let mut found = BTreeSet::new();
-    for (system, value) in identifiers {
-        let system = Some(system).filter(|system| !system.is_empty());
-        found.extend(identified::patients(gateway, snapshot, (system, value)).await?);
-    }
-    let mut in_use = BTreeSet::new();
-    for patient in found {
-        let state = load::load::<Patient>(snapshot, &patient).await?.state;
-        in_use.insert(state.merged_into.map_or(patient, |(into, _)| into));
-    }
-    let mut in_use = in_use.into_iter();
-    let (Some(patient), None) = (in_use.next(), in_use.next()) else {
-        return match in_use.len() {
-            0 => Ok(None),
-            _ => refuse("the identifiers of the person lead to several records"),
-        };
-    };
-    let known = load::load::<Patient>(snapshot, &patient).await?.state.demographics;
-    let context = ExtractContext {
-        tenant: gateway.tenant.clone(),
-        source: schema_types::ids::SourceId::new("file"),
-        message: Default::default(),
-        received_at: gateway.runtime.now(),
-    };
-    let said = extract(&Resource::from_value(resource.clone())?, &context).demographics;
-    if said.is_some_and(|said| speaks_against(&known, &said)) {
-        return refuse("the identifier leads to somebody with another name and birth date");
-    }
-    Ok(Some(patient))
+    described.resolve(gateway, snapshot).await?.map_err(|conflict| reject(conflict.reason()))
 }
 
 /// The organisation, place, person of the staff or device that carries an identifier of a draft.

@@ -298,7 +298,12 @@ async fn store(
 ) -> Result<TakenFile, ApiError> {
     for _ in 1..RACES_MAX {
         match Box::pin(try_to_store(gateway, caller, file, what)).await {
-            Err(error) if error.code == ErrorCode::FhirVersionConflict => {}
+            // The actor's identity check saw a newer record than the gateway's.
+            Err(error)
+                if matches!(
+                    error.code,
+                    ErrorCode::FhirVersionConflict | ErrorCode::PatientMismatch
+                ) => {}
             stored => return stored,
         }
     }
@@ -328,9 +333,15 @@ async fn try_to_store(
         let (source, raw) = origin.clone();
         let sent = (source, sent.message, received_at);
         let exchange = Exchange::internal((gateway, caller), sent, (raw, body));
-        Exchange { keeps_refused, patience: Backoff::of_bundle(), ..exchange }
+        Exchange {
+            keeps_refused,
+            subjects: made.subjects.clone(),
+            patience: Backoff::of_bundle(),
+            ..exchange
+        }
     };
     let processed = match Box::pin(bundle::process(&exchange(&bundle))).await {
+        Err(error) if error.code == ErrorCode::PatientMismatch => return Err(error),
         Err(error) if error.concerns_content() && keeps_refused => {
             bundle["type"] = json!("batch");
             Box::pin(bundle::process(&exchange(&bundle))).await?

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use actors_store::Snapshot;
 use chrono::{DateTime, SecondsFormat};
 use futures::FutureExt as _;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use schema_drafts::{Draft, DraftName, Format, Part, link, linked};
 use schema_types::ids::{EntityId, MessageDigest, SourceId};
+use schema_types::patient::{DemographicsPatch, Identifier};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
@@ -20,6 +20,7 @@ use crate::fhir::bundle_ids::each_reference;
 use crate::fhir::derived::derived_id;
 use crate::fhir::index;
 use crate::gateway::Gateway;
+use crate::identity::DescribedPatient;
 use crate::merged;
 
 /// The system of the identifiers of messages and files: the SHA-256 of their bytes.
@@ -44,6 +45,8 @@ pub(super) struct Transaction {
     pub(super) bundle: Option<Value>,
     /// In the order of the bundle, then what is there already.
     pub(super) resources: Vec<TakenResource>,
+    /// The patients as the part describes them, for the identity check in the commit.
+    pub(super) subjects: BTreeMap<EntityId, DemographicsPatch>,
 }
 
 /// Whose bytes they are.
@@ -61,7 +64,7 @@ struct NamedDraft<'a> {
     /// As others refer to it.
     reference: String,
     id: String,
-    is_person: bool,
+    person: Option<DraftPerson>,
     change: Change,
     /// The record that has the item, if that is one which is merged with the patient's.
     merged_owner: Option<EntityId>,
@@ -72,6 +75,14 @@ type References = BTreeMap<String, String>;
 
 fn link_of(draft: &Draft) -> String {
     link(draft.resource_type(), &draft.name)
+}
+
+/// The outcome of the identity decision for a Patient draft.
+struct DraftPerson {
+    /// `None` if the draft describes a record that was merged into this one.
+    subject: Option<(EntityId, DemographicsPatch)>,
+    /// Record numbers that belong to other patients.
+    foreign_numbers: Vec<Identifier>,
 }
 
 /// Makes the bundle of a part.
@@ -127,8 +138,9 @@ pub(super) async fn transaction(
         entries.push(entry(one, resource, part.stated_at));
         written.push(taken);
     }
+    let subjects = named.iter().filter_map(|one| one.person.as_ref()?.subject.clone()).collect();
     if entries.is_empty() {
-        return Ok(Transaction { bundle: None, resources: settled });
+        return Ok(Transaction { bundle: None, resources: settled, subjects });
     }
     if !is_repeat {
         let provenance = provenance(&origin, &named, sent);
@@ -140,7 +152,7 @@ pub(super) async fn transaction(
     }
     let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries });
     written.extend(settled);
-    Ok(Transaction { bundle: Some(bundle), resources: written })
+    Ok(Transaction { bundle: Some(bundle), resources: written, subjects })
 }
 
 async fn name<'a>(
@@ -152,25 +164,24 @@ async fn name<'a>(
     let (kind, resource) = (draft.resource_type(), draft.resource.expose());
     let there = |id: String| {
         let reference = format!("{kind}/{id}");
-        NamedDraft {
-            draft,
-            reference,
-            id,
-            is_person: false,
-            change: Change::None,
-            merged_owner: None,
-        }
+        NamedDraft { draft, reference, id, person: None, change: Change::None, merged_owner: None }
     };
     if kind == "Patient" {
-        let found = known::person(gateway, snapshot, (&draft.place, resource)).await?;
-        let found: Option<EntityId> = found;
-        if let Some(patient) = found {
-            return Ok(there(patient.key().to_owned()));
-        }
-        let (system, value) = index::identifiers(resource).into_iter().next().unwrap_or_default();
-        let id = derived_id(&[b"Patient", system.as_bytes(), value.as_bytes()]);
-        let reference = format!("urn:uuid:{id}");
-        return Ok(NamedDraft { reference, is_person: true, change: Change::Created, ..there(id) });
+        let described = DescribedPatient::of(resource);
+        let found = known::person(gateway, snapshot, (&draft.place, &described)).await?;
+        let Identifier { system, value, .. } = &described.identifiers[found.primary];
+        // Concurrent files about one new patient agree on the id, and meet in the actor's check.
+        let (patient, change) = match found.is_known {
+            true => (found.survivor, Change::None),
+            false => {
+                let id = derived_id(&[b"Patient", system.as_bytes(), value.expose().as_bytes()]);
+                (gateway.patient(&id), Change::Created)
+            }
+        };
+        let named = there(patient.key().to_owned());
+        let subject = (!found.differs_from_survivor).then_some((patient, described.patch));
+        let person = Some(DraftPerson { subject, foreign_numbers: found.foreign_numbers });
+        return Ok(NamedDraft { person, change, ..named });
     }
     if LISTED.contains(&kind)
         && let Some(id) = known::listed(gateway, kind, resource).await?
@@ -259,18 +270,20 @@ fn id_of(kind: &str, name: &DraftName, source: &SourceId) -> String {
 }
 
 fn entry(named: &NamedDraft<'_>, mut resource: Value, stated_at: Option<Timestamp>) -> Value {
-    let NamedDraft { draft, reference, id, is_person, .. } = named;
-    let kind = draft.resource_type();
-    if *is_person {
-        let (system, value) = index::identifiers(&resource).into_iter().next().unwrap_or_default();
-        let encoded = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
-        let condition = format!("identifier={}%7C{}", encoded(system), encoded(value));
-        resource["id"] = json!(id);
-        let request = json!({ "method": "POST", "url": kind, "ifNoneExist": condition });
-        return json!({ "fullUrl": reference, "resource": resource, "request": request });
+    let NamedDraft { reference, id, person, .. } = named;
+    if let (Some(person), Some(Value::Array(identifiers))) =
+        (person, resource.get_mut("identifier"))
+    {
+        identifiers.retain(|one| {
+            let is_it = |other: &Identifier| {
+                one["value"] == **other.value.expose()
+                    && one["system"].as_str().unwrap_or_default() == other.system
+            };
+            !person.foreign_numbers.iter().any(is_it)
+        });
     }
     resource["id"] = json!(id);
-    if let Some(stated_at) = stated_at {
+    if let (Some(stated_at), None) = (stated_at, person) {
         let tag = json!({ "system": STATED_AT, "code": stated_at.unix_micros().to_string() });
         match resource.pointer_mut("/meta/tag") {
             Some(Value::Array(tags)) => tags.push(tag),

@@ -149,7 +149,7 @@ impl Intake<'_> {
             return Err(Hl7Error::data_type(position, "the sender's name is too long").into());
         }
         let received_at = self.gateway.runtime.now();
-        let mut is_name_taken = false;
+        let (mut is_name_taken, mut may_defer_identity) = (false, true);
         for _ in 0..TWINS_MAX {
             let (mark, suffix) = match self.look(is_name_taken).await? {
                 EarlierMessage::Same(record) => return Box::pin(self.repeated(record)).await,
@@ -159,7 +159,7 @@ impl Intake<'_> {
             let learned = self.learned(&incoming, received_at);
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             odd.warnings = message.warnings().iter().cloned().chain(found).collect();
-            let mut plan = self.plan(payload).await?;
+            let mut plan = self.plan(payload, may_defer_identity).await?;
             match self.add_resources(&mut plan, (zone, received_at)).await {
                 Err(SubmitError::Precondition) => continue,
                 result => result?,
@@ -174,6 +174,12 @@ impl Intake<'_> {
                 Err(SubmitError::Precondition) => {}
                 // Another message of this name is on its way, or was never finished.
                 Err(SubmitError::CommandIdReused) if !is_name_taken => is_name_taken = true,
+                // The demographics may be those of a merged record, which the actor does not know.
+                Err(SubmitError::Rejected(rejection))
+                    if rejection.code == ErrorCode::PatientMismatch && may_defer_identity =>
+                {
+                    may_defer_identity = false;
+                }
                 result => return Ok(result?),
             }
         }
@@ -183,6 +189,7 @@ impl Intake<'_> {
     async fn plan(
         &self,
         payload: schema_hl7::MessageContent,
+        may_defer_identity: bool,
     ) -> Result<MessagePlan, MessageFailure> {
         let snapshot = self.gateway.runtime.snapshot().await?;
         let resolver = PatientResolver {
@@ -192,7 +199,9 @@ impl Intake<'_> {
             facility: &self.reading.header.sending_facility,
         };
         let (header, digest) = (&self.reading.header, self.sent.digest);
-        Planner { resolver, header, digest, plan: MessagePlan::default() }.plan(payload).await
+        Planner { resolver, header, digest, plan: MessagePlan::default(), may_defer_identity }
+            .plan(payload)
+            .await
     }
 
     /// What it says as FHIR resources, in the same commits.

@@ -1,6 +1,7 @@
 //! What has to be known of a message that was taken before it is passed on to another system:
 //! whether all of it took effect, whom it is about, and which security labels it has.
 
+use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use actors_store::{Snapshot, keys};
 use schema_hl7::{DecodedMessage, Header, Message, MessageContent, PatientIdentity};
@@ -8,6 +9,7 @@ use schema_types::ids::{EntityId, MessageDigest};
 use schema_wire::journal::decode_message;
 
 use super::content::content_of;
+use super::plan::description;
 use super::read::ReadableMessage;
 use crate::gateway::Gateway;
 use crate::identity::PatientResolver;
@@ -18,6 +20,9 @@ pub(crate) struct TakenMessage {
     pub(crate) message: Message,
     /// Everybody whom it is about.
     pub(crate) people: Vec<EntityId>,
+    /// Whether one of several patients can no longer be resolved, so that their consent cannot be
+    /// checked. A single patient is the owner of the message.
+    pub(crate) has_unresolved_patient: bool,
     /// The security labels that it states (ARV-3).
     pub(crate) labels: Vec<String>,
 }
@@ -40,14 +45,20 @@ impl TakenMessage {
             facility: &reading.header.sending_facility,
         };
         let mut people = Vec::with_capacity(identities.len());
+        let mut has_unresolved_patient = false;
         for identity in &identities {
-            let found = resolver.find(identity).await?;
+            // The message was accepted, but the record may have changed since.
+            let input = description(identity, Intent::Superseded);
+            let Ok(found) = resolver.resolve(input).await? else {
+                has_unresolved_patient = identities.len() > 1;
+                continue;
+            };
             if found.is_known && !people.contains(&found.patient) {
                 people.push(found.patient);
             }
         }
         let ReadableMessage { header, message, .. } = reading;
-        Ok(Some(Self { header, message, people, labels }))
+        Ok(Some(Self { header, message, people, has_unresolved_patient, labels }))
     }
 }
 

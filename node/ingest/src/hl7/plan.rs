@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use actors_patient::command::{AdtReport, Command, ObservationReport};
+use actors_patient::matching::Intent;
 use actors_runtime::{SubmitError, query};
 use schema_hl7::typed::{Adt, RecordMerge, Results};
 use schema_hl7::{Header, Hl7Error, MessageContent, MessagePosition, PatientIdentity};
@@ -18,7 +19,7 @@ use schema_wire::journal::StoredBody;
 use super::failure::MessageFailure;
 use super::limits::IDENTIFIER_BYTES_MAX;
 use crate::fhir::derived::MadeWrite;
-use crate::identity::{PatientResolver, ResolvedPatient};
+use crate::identity::{Description, PatientResolver, ResolvedPatient};
 
 /// One command to one patient.
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub(super) struct PlannedCommand {
     pub(super) patient: EntityId,
     pub(super) command: Command,
     /// What to ask instead when the patient refuses with this code: an A37 does not say which of
-    /// the two records survived, and a number may be another person's.
+    /// the two records survived.
     pub(super) otherwise: Option<(ErrorCode, EntityId, Command)>,
     /// The FHIR resources that it amounts to, in this record and in those merged with it.
     pub(super) writes: Vec<MadeWrite>,
@@ -66,6 +67,8 @@ pub(super) struct Planner<'a> {
     pub(super) header: &'a Header,
     pub(super) digest: MessageDigest,
     pub(super) plan: MessagePlan,
+    /// Whether the identity of a single patient's results may be left to the actor.
+    pub(super) may_defer_identity: bool,
 }
 
 impl Planner<'_> {
@@ -94,8 +97,8 @@ impl Planner<'_> {
                 }
             }
             MessageContent::Unlink { event_at, first, second } => {
-                let first = self.find(&first).await?.patient;
-                let second = self.find(&second).await?.patient;
+                let first = self.find(&first, Intent::Update).await?.patient;
+                let second = self.find(&second, Intent::Update).await?.patient;
                 let unmerge = |retired: &EntityId| Command::Unmerge {
                     retired: retired.clone(),
                     at: event_at,
@@ -108,6 +111,8 @@ impl Planner<'_> {
             }
             MessageContent::Observations(people) => {
                 self.plan.is_by_person = true;
+                // Nothing of a message is stored if one of its patients conflicts.
+                self.may_defer_identity &= people.len() == 1;
                 for results in people {
                     self.results(results).await?;
                 }
@@ -116,9 +121,23 @@ impl Planner<'_> {
         Ok(self.plan)
     }
 
-    /// The record of a person; that others have the same numbers is noted.
-    async fn find(&mut self, person: &PatientIdentity) -> Result<ResolvedPatient, MessageFailure> {
-        let found = self.resolver.find(person).await?;
+    /// The record of a person (ID-1). Other records that the identifiers lead to are listed for review.
+    async fn find(
+        &mut self,
+        person: &PatientIdentity,
+        intent: Intent,
+    ) -> Result<ResolvedPatient, MessageFailure> {
+        if self.may_defer_identity
+            && intent == Intent::Reference
+            && let Some(found) = self.resolver.sole_carrier(&person.numbers).await?
+        {
+            return Ok(found);
+        }
+        let found = self.resolver.resolve(description(person, intent)).await?;
+        let found = found.map_err(|conflict| {
+            let position = MessagePosition::segment("PID", 1).with_field(3);
+            MessageFailure::content(ErrorCode::PatientMismatch, position, conflict.reason())
+        })?;
         let pairs = found.others.iter().map(|other| (found.patient.clone(), other.clone()));
         self.plan.suspects.extend(pairs);
         Ok(found)
@@ -129,12 +148,12 @@ impl Planner<'_> {
         format!("{}-{}", self.header.message_type, self.header.trigger).to_ascii_lowercase()
     }
 
-    /// What is said about a person whose record was found: numbers that lead elsewhere are not
-    /// added to it.
+    /// The statement for the record that was found, without what belongs to other records.
     fn patch(&self, mut patch: DemographicsPatch, found: &ResolvedPatient) -> DemographicsPatch {
-        if !found.others.is_empty() {
-            patch.identifiers.clear();
+        if found.describes_merged_record {
+            return DemographicsPatch::default();
         }
+        patch.identifiers.retain(|one| !found.foreign_numbers.contains(one));
         let authorities = &self.resolver.knowledge.authorities;
         for identifier in &mut patch.identifiers {
             identifier.system = authorities.kept_system(&identifier.system, self.resolver.facility);
@@ -164,7 +183,7 @@ impl Planner<'_> {
 
     async fn adt(&mut self, adt: Adt) -> Result<(), MessageFailure> {
         check_identifiers(&adt.patient.patch.identifiers, "PID", 3)?;
-        let found = self.find(&adt.patient).await?;
+        let found = self.find(&adt.patient, AdtReport::intent_of(&self.operation())).await?;
         let reports_only = self.profile_reports_only();
         let PatientIdentity { patch, stated_at, .. } = adt.patient;
         let report = AdtReport {
@@ -199,7 +218,10 @@ impl Planner<'_> {
         let RecordMerge { survivor, retired, is_renumbering } = merge;
         check_identifiers(&survivor.patch.identifiers, "PID", 3)?;
         check_identifiers(&retired.patch.identifiers, "MRG", 1)?;
-        let (kept, gone) = (self.find(&survivor).await?, self.find(&retired).await?);
+        let (kept, gone) = (
+            self.find(&survivor, Intent::Update).await?,
+            self.find(&retired, Intent::Update).await?,
+        );
         let stated_at = survivor.stated_at;
         let patch = self.patch(survivor.patch, &kept);
         if is_renumbering && !kept.is_known && gone.is_known {
@@ -224,14 +246,13 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The results of one person. Where its numbers lead to several records and name and birth date
-    /// are another person's than the first one's, the next one is asked.
+    /// The results of one person.
     async fn results(&mut self, results: Results) -> Result<(), MessageFailure> {
         check_identifiers(&results.patient.patch.identifiers, "PID", 3)?;
-        let found = self.find(&results.patient).await?;
+        let found = self.find(&results.patient, Intent::Reference).await?;
         let names =
             ResultsNames { confirmed: &results.confirmed, other_names: &results.other_names };
-        let observations = self.confirmed(results.observations, &names).await?;
+        let observations = self.confirmed(&found.patient, results.observations, &names).await?;
         let PatientIdentity { patch, stated_at, .. } = results.patient;
         let report = ObservationReport {
             operation: self.operation(),
@@ -243,11 +264,9 @@ impl Planner<'_> {
             other_names: results.other_names,
         };
         let command = Command::RecordObservations(Box::new(report));
-        let next = found.others.first().cloned();
-        let otherwise = next.map(|next| (ErrorCode::PatientMismatch, next, command.clone()));
         let named = NamedPerson { pids: results.pids, stay: results.encounter };
         let step = PlannedCommand::new(found.patient, command);
-        self.plan.steps.push(PlannedCommand { otherwise, named, ..step });
+        self.plan.steps.push(PlannedCommand { named, ..step });
         Ok(())
     }
 
@@ -255,6 +274,7 @@ impl Planner<'_> {
     /// nobody ever reported cannot be confirmed.
     async fn confirmed(
         &self,
+        patient: &EntityId,
         observations: Vec<Observation>,
         results: &ResultsNames<'_>,
     ) -> Result<Vec<Observation>, SubmitError> {
@@ -266,7 +286,7 @@ impl Planner<'_> {
             }
             let others = results.other_names.get(&observation.id).into_iter().flatten();
             for name in std::iter::once(&observation.id).chain(others) {
-                if let Some(known) = Box::pin(self.reported(name)).await? {
+                if let Some(known) = Box::pin(self.reported(patient, name)).await? {
                     let (status, provenance) = (ObservationStatus::Final, observation.provenance);
                     let mut details = known.details.clone();
                     details.stated_at = observation.details.stated_at;
@@ -278,11 +298,18 @@ impl Planner<'_> {
         Ok(filled)
     }
 
-    /// A result as it was reported before.
-    async fn reported(&self, id: &ObservationId) -> Result<Option<Observation>, SubmitError> {
+    /// A result as it was reported before for the same patient.
+    async fn reported(
+        &self,
+        patient: &EntityId,
+        id: &ObservationId,
+    ) -> Result<Option<Observation>, SubmitError> {
         let (snapshot, tenant) = (self.resolver.snapshot, &self.resolver.gateway.tenant);
         let owner = query::resource_owner(snapshot, tenant, "Observation", id.as_str()).await?;
         let Some(owner) = owner else { return Ok(None) };
+        if !crate::merged::records(snapshot, patient).await?.contains(&owner) {
+            return Ok(None);
+        }
         let stored = query::resource(snapshot, &owner, "Observation", id.as_str(), None).await?;
         Ok(stored.and_then(|stored| match stored.body {
             StoredBody::Observation(observation)
@@ -293,6 +320,12 @@ impl Planner<'_> {
             StoredBody::Observation(_) | StoredBody::Json(_) | StoredBody::Deleted => None,
         }))
     }
+}
+
+/// What a PID or MRG segment states about its patient.
+pub(super) fn description(person: &PatientIdentity, intent: Intent) -> Description<'_> {
+    let PatientIdentity { numbers, patch, stated_at, .. } = person;
+    Description { identifiers: numbers, patch, intent, stated_at: *stated_at }
 }
 
 /// The names of the results of one person.

@@ -65,7 +65,13 @@ async fn play(
     let snapshot = gateway.runtime.snapshot().await?;
     let facility = &header.sending_facility;
     let resolver = PatientResolver { gateway, snapshot: &*snapshot, knowledge, facility };
-    let planner = Planner { resolver, header, digest, plan: MessagePlan::default() };
+    let planner = Planner {
+        resolver,
+        header,
+        digest,
+        plan: MessagePlan::default(),
+        may_defer_identity: false,
+    };
     let mut plan = planner.plan(payload).await?;
     let (received_at, is_rehearsal) = (now, true);
     let at_hand =

@@ -1,170 +1,290 @@
-//! From the identifiers in a message to the patient's record, whatever the order and the sender. A
-//! new record is made only when no record has any of the identifiers.
+//! From the patient that an input describes to a record: looks up the candidates and calls the
+//! identity decision of `actors-matching` (ID-1). Every format resolves its patients here.
 
-use actors_patient::Patient;
-use actors_patient::state::has_person;
-use actors_runtime::{SubmitError, load, query};
-use actors_store::tuple::{TupleReader, TupleWriter};
-use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, keys};
-use bytes::Bytes;
-use schema_hl7::PatientIdentity;
+use actors_matching::identity::{
+    self, Contradiction, Decision, IdentifierKind, Intent, PatientIdentifier, Subject, Traits,
+};
+use actors_patient::matching::{contradiction_for, intent_at, person_of};
+use actors_runtime::{SubmitError, query};
+use actors_store::Snapshot;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use schema_types::ids::{EntityId, EntityKind, qualified_name};
-use schema_types::patient::Identifier;
+use schema_types::patient::{DemographicsPatch, Identifier};
+use schema_types::time::Timestamp;
 
-use super::named::is_known;
+use super::CANDIDATES_MAX;
+use super::candidates::{CandidateRecords, nameless_record};
 use super::registry::Knowledge;
 use crate::gateway::Gateway;
 
-/// Records that are looked at beside one patient.
-const SUSPECTS_MAX: usize = 50;
+/// What an input states about its patient.
+#[derive(Clone, Copy)]
+pub(crate) struct Description<'a> {
+    /// The identifiers that may lead to a record, the preferred one first.
+    pub(crate) identifiers: &'a [Identifier],
+    pub(crate) patch: &'a DemographicsPatch,
+    pub(crate) intent: Intent,
+    pub(crate) stated_at: Timestamp,
+}
 
-/// The record that a message is about.
+/// The record that an input is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ResolvedPatient {
-    /// The record, known or to be made.
+    /// The record that carries the identifier, or the one to create.
     pub(crate) patient: EntityId,
-    /// Whether a number led to it.
+    /// The same, or the record into which it was merged.
+    pub(crate) survivor: EntityId,
+    /// Whether the record exists.
     pub(crate) is_known: bool,
-    /// Other records to which numbers of the same message lead: one person or a mistake, which
-    /// somebody has to look at.
+    /// The identifier after which a new record is named.
+    pub(crate) primary: usize,
+    /// Whether the demographics are those of another record of the same merge. They must not be
+    /// stated to this one, or an unmerge could not restore it.
+    pub(crate) describes_merged_record: bool,
+    /// The same for the survivor.
+    pub(crate) differs_from_survivor: bool,
+    /// Record numbers of the input that belong to other records. They are not added to this one.
+    pub(crate) foreign_numbers: Vec<Identifier>,
+    /// Possible duplicates to which identifiers of the input lead.
     pub(crate) others: Vec<EntityId>,
 }
 
-/// Finds records for the messages of one facility.
+/// The record, or why the input conflicts with the records that it leads to.
+pub(crate) type Resolution = Result<ResolvedPatient, Contradiction>;
+
+/// Finds records for the inputs of one facility.
 pub(crate) struct PatientResolver<'a> {
     pub(crate) gateway: &'a Gateway,
     pub(crate) snapshot: &'a dyn Snapshot,
     pub(crate) knowledge: &'a Knowledge,
-    /// MSH-4: whose numbers those without an authority are.
+    /// The authority of identifiers that name none (MSH-4); empty if unknown.
     pub(crate) facility: &'a str,
 }
 
 impl PatientResolver<'_> {
-    /// The record of a person.
+    /// Decides whom an input is about.
     ///
     /// # Errors
     /// [`SubmitError`] when the store cannot be read.
-    pub(crate) async fn find(
-        &self,
-        person: &PatientIdentity,
-    ) -> Result<ResolvedPatient, SubmitError> {
-        let mut found: Vec<EntityId> = Vec::new();
-        let mut by_value_alone: Vec<EntityId> = Vec::new();
-        for number in &person.numbers {
-            let (certain, possible) = self.by_number(number).await?;
-            let is_new = |one: &EntityId| !found.contains(one);
-            let certain: Vec<EntityId> = certain.into_iter().filter(is_new).collect();
-            found.extend(certain);
-            by_value_alone.extend(possible);
-        }
-        by_value_alone.dedup();
-        if let ([], [only]) = (&found[..], &by_value_alone[..]) {
-            found.push(only.clone());
-        }
-        if found.len() > 1 {
-            found = Box::pin(self.in_use(found)).await?;
-        }
-        let mut found = found.into_iter();
-        let known = found.next();
-        let is_known = known.is_some();
-        let patient = known.unwrap_or_else(|| self.gateway.patient(person.key.expose()));
-        Ok(ResolvedPatient { patient, is_known, others: found.collect() })
+    pub(crate) fn resolve<'r>(
+        &'r self,
+        input: Description<'r>,
+    ) -> BoxFuture<'r, Result<Resolution, SubmitError>> {
+        // Type-erased: the futures that await this are at the compiler's depth limit.
+        self.decide(input).boxed()
     }
 
-    /// Records that carry a number of one authority, and those that carry it of any when the
-    /// message names none.
-    async fn by_number(
-        &self,
-        number: &Identifier,
-    ) -> Result<(Vec<EntityId>, Vec<EntityId>), SubmitError> {
-        let value = number.value.expose();
-        let (mut certain, mut possible) = (Vec::new(), Vec::new());
-        let rows = query::identified(self.snapshot, &self.gateway.tenant, value).await?;
-        for (system, entity) in rows {
-            if entity.kind() != EntityKind::Patient {
+    async fn decide(&self, input: Description<'_>) -> Result<Resolution, SubmitError> {
+        let mut subject = self.subject(input);
+        let Some(primary) = subject.primary() else { return Ok(Err(Contradiction::Unconfirmed)) };
+        let mut found = CandidateRecords::new(self, input);
+        let order = std::iter::once(primary)
+            .chain((0..subject.identifiers.len()).filter(|at| *at != primary));
+        for at in order {
+            if subject.identifiers[at].is_placeholder() && at != primary {
                 continue;
             }
-            if self.is_of(number, &system, &entity) {
-                certain.push(entity);
-            } else if number.system.is_empty() || system.is_empty() {
-                possible.push(entity);
+            let carriers = self.carriers(&input.identifiers[at]).await?;
+            if carriers.len() > CANDIDATES_MAX {
+                if at == primary {
+                    return Ok(Err(Contradiction::Ambiguous));
+                }
+                subject.identifiers[at].mark_as_placeholder();
+                continue;
+            }
+            for carrier in carriers {
+                found.add(carrier).await?;
             }
         }
-        certain.dedup();
-        if certain.is_empty() && possible.is_empty() {
-            possible.extend(Box::pin(self.nameless(value)).await?);
+        if found.is_empty() {
+            let value = input.identifiers[primary].value.expose();
+            if let Some(patient) = nameless_record(self, value).await? {
+                return Ok(Ok(ResolvedPatient::plain(patient, true, primary)));
+            }
         }
-        Ok((certain, possible))
+        let (matched, review) = match identity::decide(&subject, &found.candidates()) {
+            Decision::Conflict(contradiction) => return Ok(Err(contradiction)),
+            Decision::Match { candidate, review } => (Some(candidate), review),
+            Decision::NewPatient { review } => (None, review),
+        };
+        let mut resolved = match matched {
+            Some(candidate) => matched_record(&found, (candidate, primary), (&subject, input)),
+            None => {
+                ResolvedPatient::plain(self.key_of(&input.identifiers[primary]), false, primary)
+            }
+        };
+        resolved.others =
+            review.into_iter().map(|at| found.carrier(at, &subject, primary).id.clone()).collect();
+        let numbers = input.identifiers.iter().zip(&subject.identifiers);
+        let is_foreign = |(_, one): &(&Identifier, &PatientIdentifier)| {
+            one.kind().is_record_number() && found.belongs_elsewhere(one, &resolved.patient)
+        };
+        resolved.foreign_numbers = numbers.filter(is_foreign).map(|(one, _)| one.clone()).collect();
+        Ok(Ok(resolved))
     }
 
-    /// The record that was made under a bare number before anybody said whose it is: by a monitor
-    /// that knew no more.
-    async fn nameless(&self, number: &str) -> Result<Option<EntityId>, SubmitError> {
-        let patient = self.gateway.patient(number);
-        if !is_known(self.snapshot, &patient).await? {
-            return Ok(None);
-        }
-        let state = load::load::<Patient>(self.snapshot, &patient).await?.state;
-        let is_nameless = !has_person(&state) && state.demographics.identifiers.is_empty();
-        Ok((is_nameless && state.merged_into.is_none()).then_some(patient))
-    }
-
-    /// Whether a number in a message is the one of a row. A row without an authority is of the
-    /// facility that the record is named after.
-    fn is_of(&self, number: &Identifier, system: &str, entity: &EntityId) -> bool {
-        let stated = if number.system.is_empty() { self.facility } else { &number.system };
-        let authorities = &self.knowledge.authorities;
-        if system.is_empty() {
-            let named = |by: &str| {
-                *entity == self.gateway.patient(&qualified_name(by, number.value.expose()))
+    /// The record of a result whose record numbers all lead to that one record, without loading
+    /// it: the hot path. The actor makes the decision in the commit; if it rejects the command, the
+    /// caller uses [`Self::resolve`], which also considers merged records.
+    ///
+    /// # Errors
+    /// [`SubmitError`] when the store cannot be read.
+    pub(crate) async fn sole_carrier(
+        &self,
+        identifiers: &[Identifier],
+    ) -> Result<Option<ResolvedPatient>, SubmitError> {
+        let mut sole: Option<EntityId> = None;
+        for identifier in identifiers {
+            let parsed = PatientIdentifier::new(identifier, String::new());
+            if !parsed.kind().is_record_number() {
+                continue;
+            }
+            let rows = self.rows(identifier).await?;
+            let mut exact = rows.into_iter().filter(|row| self.is_exact(identifier, row));
+            let (Some((_, carrier)), false) = (exact.next(), parsed.is_placeholder()) else {
+                return Ok(None);
             };
-            return named(stated) || (number.system.is_empty() && named(""));
-        }
-        let root = authorities.root_within(stated, self.facility);
-        authorities.are_same(&root, system)
-    }
-
-    /// Leaves out records that were retired into another one of them.
-    async fn in_use(&self, found: Vec<EntityId>) -> Result<Vec<EntityId>, SubmitError> {
-        let mut in_use = Vec::new();
-        for patient in &found {
-            let loaded = load::load::<Patient>(self.snapshot, patient).await?;
-            let into = loaded.state.merged_into.map(|(into, _)| into);
-            if !into.is_some_and(|into| found.contains(&into)) {
-                in_use.push(patient.clone());
+            if exact.any(|(_, other)| other != carrier)
+                || *sole.get_or_insert_with(|| carrier.clone()) != carrier
+            {
+                return Ok(None);
             }
         }
-        Ok(in_use)
+        Ok(sole.map(|patient| ResolvedPatient::plain(patient, true, 0)))
+    }
+
+    /// Why an input cannot be about a record that its sender has selected, for example by a search
+    /// condition. `selects` tells which identifier values the sender used for that.
+    ///
+    /// # Errors
+    /// [`SubmitError`] when the store cannot be read.
+    pub(crate) async fn verify(
+        &self,
+        patient: &EntityId,
+        input: Description<'_>,
+        selects: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<Option<Contradiction>, SubmitError> {
+        let state = self
+            .gateway
+            .runtime
+            .known_state::<actors_patient::Patient>(self.snapshot, patient)
+            .await?;
+        let stored = state.state.demographics.identifiers.iter();
+        let selected = stored.filter(|one| selects(one.value.expose()));
+        let identifiers: Vec<Identifier> = selected.chain(input.identifiers).cloned().collect();
+        let input = Description { identifiers: &identifiers, ..input };
+        let mut found = CandidateRecords::new(self, input);
+        found.add(patient.clone()).await?;
+        let subject = self.subject(input);
+        Ok(found.candidates().iter().find_map(|candidate| identity::verify(&subject, candidate)))
+    }
+
+    fn subject(&self, input: Description<'_>) -> Subject {
+        let parse = |one: &Identifier| PatientIdentifier::new(one, self.authority_of(one));
+        let identifiers = input.identifiers.iter().map(parse).collect();
+        Subject { identifiers, traits: Traits::from(&person_of(input.patch)) }
+    }
+
+    /// The authority of an identifier as the input names it.
+    pub(super) fn assigner<'i>(&'i self, identifier: &'i Identifier) -> &'i str {
+        if identifier.system.is_empty() { self.facility } else { &identifier.system }
+    }
+
+    /// One name for all aliases of the authority of an input's identifier.
+    pub(super) fn authority_of(&self, identifier: &Identifier) -> String {
+        let authorities = &self.knowledge.authorities;
+        authorities.one_name(&authorities.root_within(self.assigner(identifier), self.facility))
+    }
+
+    fn key_of(&self, identifier: &Identifier) -> EntityId {
+        self.gateway.patient(&qualified_name(self.assigner(identifier), identifier.value.expose()))
+    }
+
+    /// The index rows of patients with the value of an identifier. Account, visit and member numbers
+    /// are indexed as `authority#TYPE`, and are found only by a number of such a type.
+    async fn rows(&self, identifier: &Identifier) -> Result<Vec<(String, EntityId)>, SubmitError> {
+        let value = identifier.value.expose();
+        let mut rows = query::identified(self.snapshot, &self.gateway.tenant, value).await?;
+        rows.retain_mut(|(system, entity)| {
+            let is_of_person = |type_code: &str| {
+                Identifier { type_code: type_code.to_owned(), ..identifier.clone() }.is_of_person()
+            };
+            let typed = system.rfind('#').filter(|at| !is_of_person(&system[at + 1..]));
+            system.truncate(typed.unwrap_or(system.len()));
+            entity.kind() == EntityKind::Patient && (typed.is_none() || !identifier.is_of_person())
+        });
+        Ok(rows)
+    }
+
+    /// The records that may carry an identifier.
+    async fn carriers(&self, identifier: &Identifier) -> Result<Vec<EntityId>, SubmitError> {
+        let mut rows = self.rows(identifier).await?;
+        // A national register has many names.
+        let is_open = identifier.system.is_empty()
+            || IdentifierKind::of(identifier) == IdentifierKind::National;
+        rows.retain(|row| is_open || row.0.is_empty() || self.is_exact(identifier, row));
+        if rows.len() > CANDIDATES_MAX && rows.iter().any(|row| self.is_exact(identifier, row)) {
+            let is_record_number = IdentifierKind::of(identifier).is_record_number();
+            rows.retain(|row| !is_record_number || self.is_exact(identifier, row));
+        }
+        let mut carriers: Vec<EntityId> = rows.into_iter().map(|(_, entity)| entity).collect();
+        carriers.sort();
+        carriers.dedup();
+        Ok(carriers)
+    }
+
+    /// Whether an index row has the authority of an identifier. A row without an authority belongs
+    /// to the facility that the record is named after.
+    fn is_exact(&self, identifier: &Identifier, (system, entity): &(String, EntityId)) -> bool {
+        if system.is_empty() {
+            return *entity == self.key_of(identifier);
+        }
+        let authorities = &self.knowledge.authorities;
+        authorities
+            .are_same(&authorities.root_within(self.assigner(identifier), self.facility), system)
     }
 }
 
-/// The rows that remember that one message called two records one person.
-pub(crate) fn suspect_rows(one: &EntityId, other: &EntityId) -> [Mutation; 2] {
-    [(one, other), (other, one)].map(|(first, second)| {
-        let key = suspects_of(first).text(second.key()).finish();
-        Mutation::set(key, Bytes::new())
-    })
-}
-
-fn suspects_of(patient: &EntityId) -> TupleWriter {
-    keys::index("patient-suspects", patient.tenant().as_str()).text(patient.key())
-}
-
-/// Records that messages called one person with this one.
-///
-/// # Errors
-/// [`SubmitError`] when the store cannot be read.
-pub(crate) async fn suspects(
-    snapshot: &dyn Snapshot,
-    patient: &EntityId,
-) -> Result<Vec<EntityId>, SubmitError> {
-    let prefix = suspects_of(patient).finish();
-    let rows = RangeQuery::forward(KeyRange::prefix(&prefix), SUSPECTS_MAX);
-    let mut found = Vec::new();
-    for (key, _) in snapshot.range(rows).await?.items {
-        let name = TupleReader::new(&key[prefix.len()..]).text();
-        let name = name.map_err(|_| SubmitError::Damaged { place: "index row".to_owned() })?;
-        found.push(EntityId::new(patient.tenant().clone(), EntityKind::Patient, &name));
+fn matched_record(
+    found: &CandidateRecords<'_>,
+    (candidate, primary): (usize, usize),
+    (subject, input): (&Subject, Description<'_>),
+) -> ResolvedPatient {
+    let (carrier, survivor) =
+        (found.carrier(candidate, subject, primary), found.survivor(candidate));
+    let person = person_of(input.patch);
+    let is_merged = found.is_merged(candidate);
+    // After a merge, an update must not rename one record to the other.
+    let differs = |record: &schema_types::patient::Demographics| {
+        let intent = if is_merged {
+            Intent::Reference
+        } else {
+            intent_at(record, input.intent, input.stated_at)
+        };
+        contradiction_for(record, &person, intent).is_some()
+    };
+    let describes_other =
+        found.records(candidate).any(|record| record.name.value.is_some() && !differs(record));
+    ResolvedPatient {
+        survivor: survivor.id.clone(),
+        describes_merged_record: is_merged && describes_other && differs(carrier.demographics()),
+        differs_from_survivor: is_merged && differs(survivor.demographics()),
+        ..ResolvedPatient::plain(carrier.id.clone(), true, primary)
     }
-    Ok(found)
+}
+
+impl ResolvedPatient {
+    fn plain(patient: EntityId, is_known: bool, primary: usize) -> Self {
+        Self {
+            survivor: patient.clone(),
+            patient,
+            is_known,
+            primary,
+            describes_merged_record: false,
+            differs_from_survivor: false,
+            foreign_numbers: Vec::new(),
+            others: Vec::new(),
+        }
+    }
 }

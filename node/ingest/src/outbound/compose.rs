@@ -125,6 +125,9 @@ impl Composer<'_> {
         let Some(taken) = TakenMessage::read(self.gateway, &raw).await? else {
             return Ok(Composed::Nothing);
         };
+        if taken.has_unresolved_patient {
+            return Ok(Composed::Withheld);
+        }
         let mut people = taken.people;
         if owner.kind() == EntityKind::Patient && !people.contains(owner) {
             people.push(owner.clone());

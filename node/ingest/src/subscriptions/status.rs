@@ -75,5 +75,6 @@ fn exchange(gateway: &Gateway, resource: &Value) -> Exchange {
         patience: Backoff::NONE,
         is_archived: AtomicBool::new(false),
         is_record: AtomicBool::new(false),
+        subjects: Default::default(),
     }
 }

@@ -1,0 +1,174 @@
+//! Loads the candidates of an identity decision. Merged records are one candidate.
+
+use std::sync::Arc;
+
+use actors_matching::identity::{Candidate, PatientIdentifier, Subject, Traits};
+use actors_patient::matching::{intent_at, person};
+use actors_patient::state::has_person;
+use actors_patient::{Patient, State};
+use actors_runtime::SubmitError;
+use actors_runtime::load::Loaded;
+use schema_types::ids::{EntityId, qualified_name};
+use schema_types::patient::{Demographics, Identifier};
+
+use super::MERGED_RECORDS_MAX;
+use super::named::is_known;
+use super::resolve::{Description, PatientResolver};
+
+/// One record of a candidate.
+pub(super) struct Record {
+    pub(super) id: EntityId,
+    loaded: Arc<Loaded<State>>,
+    identifiers: Vec<PatientIdentifier>,
+}
+
+impl Record {
+    pub(super) fn demographics(&self) -> &Demographics {
+        &self.loaded.state.demographics
+    }
+
+    fn carries(&self, identifier: &PatientIdentifier) -> bool {
+        self.identifiers.iter().any(|own| own.is_same(identifier))
+    }
+}
+
+fn is_retired(records: &[Record], record: &Record) -> bool {
+    records.iter().any(|other| other.loaded.state.links.contains_key(&record.id))
+}
+
+/// The patients that the identifiers of one input lead to.
+pub(super) struct CandidateRecords<'a> {
+    resolver: &'a PatientResolver<'a>,
+    input: Description<'a>,
+    /// The records of each patient; the one that was found first comes first.
+    patients: Vec<Vec<Record>>,
+}
+
+impl<'a> CandidateRecords<'a> {
+    pub(super) const fn new(resolver: &'a PatientResolver<'a>, input: Description<'a>) -> Self {
+        Self { resolver, input, patients: Vec::new() }
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.patients.is_empty()
+    }
+
+    /// Adds a record with all that are merged with it.
+    pub(super) async fn add(&mut self, first: EntityId) -> Result<(), SubmitError> {
+        let (runtime, snapshot) = (&self.resolver.gateway.runtime, self.resolver.snapshot);
+        let (mut records, mut pending) = (Vec::<Record>::new(), vec![first]);
+        while let Some(id) = pending.pop().filter(|_| records.len() < MERGED_RECORDS_MAX) {
+            if self.patients.iter().flatten().chain(&records).any(|record| record.id == id) {
+                continue;
+            }
+            let loaded = runtime.known_state::<Patient>(snapshot, &id).await?;
+            pending.extend(loaded.state.links.keys().cloned());
+            // The survivor's link decides: the retired record learns of an unmerge later.
+            if let Some((into, _)) = &loaded.state.merged_into
+                && runtime
+                    .known_state::<Patient>(snapshot, into)
+                    .await?
+                    .state
+                    .links
+                    .contains_key(&id)
+            {
+                pending.push(into.clone());
+            }
+            let identifiers = self.identifiers_of(&id, &loaded.state.demographics);
+            records.push(Record { id, loaded, identifiers });
+        }
+        if !records.is_empty() {
+            self.patients.push(records);
+        }
+        Ok(())
+    }
+
+    fn identifiers_of(&self, id: &EntityId, record: &Demographics) -> Vec<PatientIdentifier> {
+        let is_compared = |one: &&Identifier| {
+            let is_stated = |own: &Identifier| !own.is_of_person() && own.value == one.value;
+            one.is_of_person() || self.input.identifiers.iter().any(is_stated)
+        };
+        let authorities = &self.resolver.knowledge.authorities;
+        let parse = |one: &Identifier| {
+            let authority = match one.system.is_empty() {
+                true => self.implied_authority(id, record),
+                false => authorities.one_name(&one.system),
+            };
+            PatientIdentifier::new(one, authority)
+        };
+        record.identifiers.iter().filter(is_compared).map(parse).collect()
+    }
+
+    /// The authority of a record's identifiers that name none: the facility that it is named after.
+    fn implied_authority(&self, id: &EntityId, record: &Demographics) -> String {
+        let resolver = self.resolver;
+        let bare = || record.identifiers.iter().filter(|one| one.system.is_empty());
+        let is_named_after = |own: &&Identifier| {
+            let assigner = resolver.assigner(own);
+            let key = |one: &Identifier| qualified_name(assigner, one.value.expose());
+            bare().any(|one| resolver.gateway.patient(&key(one)) == *id)
+        };
+        if let Some(own) = self.input.identifiers.iter().find(is_named_after) {
+            return resolver.authority_of(own);
+        }
+        let facility = |one: &Identifier| {
+            id.key().strip_suffix(one.value.expose().as_str())?.strip_suffix('.')
+        };
+        let facility = bare().find_map(facility);
+        facility.map(|name| resolver.knowledge.authorities.one_name(name)).unwrap_or_default()
+    }
+
+    pub(super) fn candidates(&self) -> Vec<Candidate> {
+        let candidate = |records: &Vec<Record>| Candidate {
+            identifiers: records.iter().flat_map(|one| one.identifiers.iter().cloned()).collect(),
+            records: records.iter().map(|one| Traits::from(&person(one.demographics()))).collect(),
+            intent: intent_at(records[0].demographics(), self.input.intent, self.input.stated_at),
+        };
+        self.patients.iter().map(candidate).collect()
+    }
+
+    pub(super) fn records(&self, candidate: usize) -> impl Iterator<Item = &Demographics> {
+        self.patients[candidate].iter().map(Record::demographics)
+    }
+
+    pub(super) fn is_merged(&self, candidate: usize) -> bool {
+        self.patients[candidate].len() > 1
+    }
+
+    /// The record of a candidate that an input is addressed to: the one with its primary identifier,
+    /// so that an unmerge returns the input to the right person.
+    pub(super) fn carrier(&self, candidate: usize, subject: &Subject, primary: usize) -> &Record {
+        let records = &self.patients[candidate];
+        let carriers = records.iter().filter(|one| one.carries(&subject.identifiers[primary]));
+        carriers.min_by_key(|one| is_retired(records, one)).unwrap_or(&records[0])
+    }
+
+    pub(super) fn survivor(&self, candidate: usize) -> &Record {
+        let records = &self.patients[candidate];
+        records.iter().find(|one| !is_retired(records, one)).unwrap_or(&records[0])
+    }
+
+    /// Whether other records carry an identifier and this one does not.
+    pub(super) fn belongs_elsewhere(&self, identifier: &PatientIdentifier, id: &EntityId) -> bool {
+        let mut carriers =
+            self.patients.iter().flatten().filter(|one| one.carries(identifier)).peekable();
+        carriers.peek().is_some() && carriers.all(|one| one.id != *id)
+    }
+}
+
+/// The record that was created under a bare number by a reference, such as a monitor's
+/// `Patient/4711`, before any message named the authority or described the person.
+pub(super) async fn nameless_record(
+    resolver: &PatientResolver<'_>,
+    number: &str,
+) -> Result<Option<EntityId>, SubmitError> {
+    let patient = resolver.gateway.patient(number);
+    if !is_known(resolver.snapshot, &patient).await? {
+        return Ok(None);
+    }
+    let loaded =
+        resolver.gateway.runtime.known_state::<Patient>(resolver.snapshot, &patient).await?;
+    let state = &loaded.state;
+    let is_nameless = !has_person(state) && state.demographics.identifiers.is_empty();
+    Ok((is_nameless && state.merged_into.is_none()).then_some(patient))
+}

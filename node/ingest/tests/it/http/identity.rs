@@ -1,0 +1,138 @@
+//! ID-1 at the gateways: what is matched, created and quarantined.
+
+use node_ingest::gateway::Caller;
+use node_ingest::hl7::{self, Disposition};
+use serde_json::{Value, json};
+
+use super::world::{Node, TREATS, bundle, vital};
+
+/// Sends a message that is stated at a minute; whether it was stored.
+async fn send(node: &Node, (event, minute): (&str, u32), segments: &str) -> bool {
+    let header =
+        format!("MSH|^~\\&|HIS|NORTH|||2026112223{minute:02}+0000||{event}|{minute}|P|2.5.1");
+    let result = format!("\rOBR|1||F{minute}|K\rOBX|1|NM|2823-3^K^LN||4.{minute}|mmol/L|||||F");
+    let result = if event.starts_with("ORU") { &result } else { "" };
+    let message = format!("{header}\r{segments}{result}\r");
+    let caller = Caller::unproven("mllp:test", "TREAT");
+    let received = hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+    if let Disposition::Quarantined { code, .. } = received.disposition {
+        assert_eq!(code.as_str(), "MED-PAT-008");
+        return false;
+    }
+    assert_eq!(received.disposition, Disposition::Accepted);
+    true
+}
+
+async fn family_name(node: &Node, patient: &str) -> Value {
+    let chart = node.get(&format!("/api/v1/patients/{patient}")).await.expect(200);
+    chart.at("/demographics/name/family").clone()
+}
+
+const NORA: &str = "PID|1||71^^^NORTH^MR||Hale^Nora||19840617|F|||||||||||512-44-9071";
+const ALIAS: &str = "PID|1||72^^^NORTH^MR||Trauma^Kilo||19750101|F";
+
+#[tokio::test]
+async fn id_1_a_shared_number_joins_no_records() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await);
+    let baby = "PID|1||72^^^NORTH^MR||Hale^Baby Boy||20261121|M|||||||||||512-44-9071";
+    assert!(send(&node, ("ADT^A28", 2), baby).await);
+    let patients = node.get("/fhir/Patient?identifier=512-44-9071").await.expect(200);
+    assert_eq!(patients.at("/total"), 2);
+    assert!(!send(&node, ("ORU^R01", 3), "PID|1||512-44-9071^^^^SS").await, "whose is it?");
+    assert!(send(&node, ("ORU^R01", 4), "PID|1||71^^^NORTH^MR").await);
+}
+
+#[tokio::test]
+async fn id_1_no_event_replaces_the_person_of_a_record() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await);
+    let stranger = "PID|1||71^^^NORTH^MR||Whitlock^Piers||19500109|M\rPV1|1|O";
+    for (minute, event) in (2..).zip(["ADT^A04", "ADT^A08", "ADT^A31", "ORU^R01"]) {
+        assert!(!send(&node, (event, minute), stranger).await, "{event}");
+    }
+    let second_pid = format!("{NORA}\rOBR|1||X|K\rOBX|1|NM|2823-3^K^LN||3.9|mmol/L\r{stranger}");
+    assert!(!send(&node, ("ORU^R01", 8), &second_pid).await);
+    assert_eq!(node.get("/fhir/Observation?patient=NORTH.71").await.at("/total"), 0);
+    assert_eq!(family_name(&node, "71").await, "Hale");
+    let correction = stranger.replace("Piers", "Piers~Hale^Nora^^^^^BAD").replace("|M\r", "|F\r");
+    assert!(send(&node, ("ADT^A08", 9), &correction).await, "it names the former name");
+    assert_eq!(family_name(&node, "71").await, "Whitlock");
+}
+
+#[tokio::test]
+async fn id_1_an_alias_matches_after_identification_in_any_order() {
+    let identified = "PID|1||72^^^NORTH^MR||Hale^Nora||19840617|F";
+    for order in [[(1, ALIAS), (2, identified)], [(2, identified), (1, ALIAS)]] {
+        let node = Node::new().await;
+        for (minute, pid) in order {
+            assert!(send(&node, ("ADT^A31", minute), pid).await);
+        }
+        assert!(send(&node, ("ORU^R01", 3), ALIAS).await);
+        assert!(send(&node, ("ADT^A31", 4), ALIAS).await);
+        assert_eq!(family_name(&node, "72").await, "Hale");
+    }
+}
+
+#[tokio::test]
+async fn id_1_the_names_of_merged_records_match_until_the_unmerge() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await && send(&node, ("ADT^A28", 2), ALIAS).await);
+    assert!(send(&node, ("ADT^A40", 3), &format!("{NORA}\rMRG|72^^^NORTH^MR")).await);
+    let crossed = ALIAS.replace("72", "71");
+    assert!(send(&node, ("ORU^R01", 4), &crossed).await);
+    assert!(send(&node, ("ADT^A37", 5), &format!("{NORA}\r{ALIAS}")).await);
+    assert!(!send(&node, ("ORU^R01", 6), &crossed).await);
+    assert_eq!(family_name(&node, "71").await, "Hale");
+}
+
+fn described(mrn: &str, [family, given]: [&str; 2], born: &str) -> Value {
+    json!({
+        "resourceType": "Patient",
+        "identifier": [
+            { "system": "urn:hospital", "value": mrn },
+            { "system": "http://hl7.org/fhir/sid/us-ssn", "value": "999-99-9999" },
+        ],
+        "name": [{ "family": family, "given": [given] }],
+        "birthDate": born,
+    })
+}
+
+#[tokio::test]
+async fn id_1_a_condition_does_not_select_another_person() {
+    let node = Node::new().await;
+    let condition = "identifier=999-99-9999";
+    let path = format!("/fhir/Patient?{condition}");
+    node.put(&path, &described("1", ["Hale", "Nora"], "1984-06-17")).await.expect(201);
+    let namesake = described("2", ["Hale", "Nora"], "1984-06-17");
+    node.put(&path, &namesake).await.refused(409, "MED-PAT-008");
+    let request = json!({ "method": "POST", "url": "Patient", "ifNoneExist": condition });
+    let placeholder = "urn:uuid:00000000-0000-4000-8000-000000000001";
+    let mut pulse = vital("x", "8867-4", "70", "/min", "2026-11-22T23:00:00Z");
+    pulse["subject"]["reference"] = json!(placeholder);
+    let create = json!({ "method": "POST", "url": "Observation" });
+    let entries = [
+        json!({ "fullUrl": placeholder, "resource": namesake, "request": request }),
+        json!({ "resource": pulse, "request": create }),
+    ];
+    node.post("/fhir", &bundle("transaction", &entries)).await.refused(409, "MED-PAT-008");
+    node.post("/fhir", &bundle("batch", &entries)).await.expect(200);
+    pulse["subject"] = json!({ "identifier": namesake["identifier"][1] });
+    node.post("/fhir/Observation", &pulse).await.refused(422, "MED-PAT-008");
+    pulse["subject"] = json!({ "reference": format!("Patient?{condition}") });
+    let by_condition = bundle("transaction", &[json!({ "resource": pulse, "request": create })]);
+    assert!(node.post("/fhir", &by_condition).await.status.is_client_error());
+    assert_eq!(node.get("/fhir/Observation").await.at("/total"), 0);
+}
+
+#[tokio::test]
+async fn id_1_pat_13_replacing_a_person_by_id_needs_if_match() {
+    let node = Node::new().await;
+    node.register("p1").await;
+    let mut other = described("MRN-p1", ["Whitlock", "Piers"], "1950-01-09");
+    other["id"] = json!("p1");
+    node.put("/fhir/Patient/p1", &other).await.refused(409, "MED-PAT-008");
+    let headers = [TREATS, &[("if-match", "W/\"1\"")]].concat();
+    node.send("PUT", "/fhir/Patient/p1", &headers, other.to_string()).await.expect(200);
+    assert_eq!(family_name(&node, "p1").await, "Whitlock");
+}
