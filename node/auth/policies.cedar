@@ -12,6 +12,7 @@ when {
    action == Action::"read" &&
    (context.purpose == "PATRQT" || context.purpose == "HOPERAT" && !(resource is Patient))) &&
   action != Action::"erase" &&
+  action != Action::"correct" &&
   !(resource is Desk) &&
   (principal.facilities.isEmpty() ||
    resource.facilities.isEmpty() ||
@@ -96,6 +97,18 @@ when { context.purpose == "PATRQT" };
 @id("privacy-officers-erase")
 permit (principal in Role::"privacy-officer", action == Action::"erase", resource is Patient)
 when { ["PATRQT", "HOPERAT"].contains(context.purpose) };
+
+// Health information management moves and retracts misfiled data and splits records. It needs this
+// permission, and read access, for both records.
+@id("records-managers-correct")
+permit (principal in Role::"records-manager", action in [Action::"read", Action::"correct"], resource)
+when {
+  ["TREAT", "HOPERAT"].contains(context.purpose) &&
+  (resource is Patient || resource == Desk::"patients") &&
+  (principal.facilities.isEmpty() ||
+   resource.facilities.isEmpty() ||
+   principal.facilities.containsAny(resource.facilities))
+};
 
 @id("administrators-end-sessions")
 permit (principal in Role::"administrator", action, resource == Desk::"sessions");

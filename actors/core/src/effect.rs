@@ -146,5 +146,8 @@ pub enum Effect {
 /// The operation that erases an entity, as the audit log and policies name it.
 pub const ERASE: &str = "erase";
 
+/// The policy action of corrections, and the prefix of their operations in the audit log.
+pub const CORRECT: &str = "correct";
+
 /// The operation by which policies are asked whether somebody may record what a patient decided.
 pub const RECORD_CONSENT: &str = "fhir-record Consent";

@@ -17,7 +17,7 @@ pub mod stay;
 
 pub use access::{Authority, Facts, Grant};
 pub use effect::{
-    ERASE, Effect, IndexEntry, LoadCount, NameKind, Notice, RECORD_CONSENT, ResourceBody,
+    CORRECT, ERASE, Effect, IndexEntry, LoadCount, NameKind, Notice, RECORD_CONSENT, ResourceBody,
 };
 pub use entity::{AuditNote, ConsentChange, Context, Decision, DecodeError, Entity, Rejection};
 pub use envelope::{Envelope, Header};

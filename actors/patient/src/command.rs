@@ -121,6 +121,8 @@ pub enum Command {
         /// The other record.
         other: EntityId,
     },
+    /// Applies this record's part of a correction of misfiled data. Answered by [`Reply::Done`].
+    Correct(Box<crate::corrections::CorrectionCommand>),
 }
 
 /// What an ADT message says about one patient.

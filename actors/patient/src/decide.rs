@@ -5,6 +5,7 @@ mod adt;
 mod alerts;
 mod answers;
 mod apart;
+mod corrections;
 mod critical;
 mod devices;
 mod discharge;
@@ -120,7 +121,8 @@ enum ChangedReply {
     Alerts,
 }
 
-fn decide_in(draft: &mut Draft<'_>, command: Command) -> Decided<Answer> {
+fn decide_in(draft: &mut Draft<'_>, mut command: Command) -> Decided<Answer> {
+    corrections::screen(draft, &mut command)?;
     let done = || Answer::Changed(ChangedReply::Done);
     match command {
         Command::ApplyAdt(report) => adt::decide_apply_adt(draft, *report).map(|()| done()),
@@ -169,6 +171,7 @@ fn decide_in(draft: &mut Draft<'_>, command: Command) -> Decided<Answer> {
         Command::Read(read) => {
             reads::decide_read(draft.base, draft.context, read).map(Answer::Read)
         }
+        Command::Correct(command) => corrections::decide_correct(draft, *command).map(|()| done()),
         Command::Erase => erase::decide_erase(draft).map(|()| done()),
         Command::TellApart { other } => apart::decide_tell_apart(draft, other).map(|()| done()),
     }
@@ -239,6 +242,9 @@ pub(crate) fn audit_note(command: &Command) -> AuditNote {
         Command::Timer(Timer::EscalateAlert { .. }) => AuditNote::new(Execute, "timer-alert"),
         Command::Timer(Timer::LookForResults { .. }) => AuditNote::new(Execute, "timer-monitoring"),
         Command::Read(read) => AuditNote::new(Read, reads::operation(read)),
+        Command::Correct(command) => {
+            AuditNote::new(Execute, crate::corrections::operation(command.correction.kind))
+        }
         Command::Erase => AuditNote::new(Delete, actors_core::ERASE),
         Command::TellApart { .. } => AuditNote::new(Execute, "tell-apart"),
     }

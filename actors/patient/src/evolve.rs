@@ -2,6 +2,7 @@
 //! debug builds checked by `validate`. What an event means for one part is in the files beside.
 
 mod alerts;
+mod corrections;
 mod demographics;
 mod links;
 pub(crate) mod measures;
@@ -37,6 +38,10 @@ pub fn evolve(state: &mut State, event: &Event) {
         Event::ObservationRecorded { observation, recorded_at, future_dated, .. } => {
             measures::evolve_observation_recorded(state, observation, *recorded_at, *future_dated);
             monitoring::note_result(state, observation);
+        }
+        Event::CorrectionRecorded { .. } => {
+            evolve_part(state, event);
+            corrections::drop_empty_encounters(state);
         }
         Event::ResourceMarked { resource, marks } if marks.is_empty() => {
             state.marks.remove(resource);
@@ -118,6 +123,9 @@ pub(crate) fn evolve_part(state: &mut State, event: &Event) {
         }
         Event::ResourceMarked { resource, marks } => {
             state.marks.insert(resource.clone(), marks.clone());
+        }
+        Event::CorrectionRecorded { correction, identity } => {
+            corrections::evolve_correction_recorded(state, correction, identity.as_deref());
         }
         Event::MonitoringStated { resource, plan, at } => {
             monitoring::evolve_monitoring_stated(state, resource, plan, *at);

@@ -7,7 +7,7 @@ use actors_core::found::period_class;
 use actors_core::{Effect, Found, FoundValue, IndexEntry, found_by};
 use schema_types::clinical::Observation;
 use schema_types::letters::plain;
-use schema_types::patient::Demographics;
+use schema_types::patient::{Demographics, Identifier};
 use schema_types::phi::Phi;
 use schema_types::time::MICROS_PER_DAY;
 
@@ -110,6 +110,16 @@ pub fn by_code(observation: &Observation) -> Found {
         order: observation.effective_at.unix_micros(),
         id: observation.id.as_str().to_owned(),
     }
+}
+
+/// The row by which an identifier finds the record. Visit and account numbers find it in searches
+/// but do not identify a person, so they are indexed under a system of their own.
+pub(crate) fn identifier_row(identifier: &Identifier) -> IndexEntry {
+    let system = match identifier.is_of_person() {
+        true => identifier.system.clone(),
+        false => format!("{}#{}", identifier.system, identifier.type_code),
+    };
+    IndexEntry::Identifier { system, value: identifier.value.clone() }
 }
 
 /// The rows to write and to clear when what is known of a person changes.

@@ -7,6 +7,7 @@ mod between_nodes;
 pub mod calendar;
 pub mod calling;
 pub mod command;
+pub mod corrections;
 pub mod decide;
 pub mod event;
 pub mod evolve;
@@ -67,6 +68,11 @@ impl Entity for Patient {
     }
 
     fn consent_change(command: &Command) -> ConsentChange {
+        if let Command::Correct(command) = command {
+            let mut keys = command.correction.items.iter().map(|item| &item.key);
+            let has_consent = keys.any(|key| key.resource_type == "Consent");
+            return if has_consent { ConsentChange::Also } else { ConsentChange::None };
+        }
         let Command::StoreResources { writes, .. } = command else { return ConsentChange::None };
         let consents = writes.iter().filter(|write| write.key.resource_type == "Consent").count();
         match consents {

@@ -28,6 +28,10 @@ pub const DEVICE_BEFORE_STAY_MICROS_MAX: i64 = MICROS_PER_DAY;
 /// The longest gap between two stays that continue each other, such as an emergency visit and the
 /// admission that follows; microseconds.
 pub const STAY_GAP_MICROS_MAX: i64 = MICROS_PER_HOUR;
+/// Corrections of one record, including reverts. At the limit only reverts are accepted.
+pub const CORRECTIONS_MAX: usize = 1_024;
+/// Items and source messages in all corrections of one record.
+pub const CORRECTED_ITEMS_MAX: usize = 100_000;
 /// Records retired into one patient.
 pub const LINKS_MAX: usize = 32;
 /// Open alerts: every model, every device, and every measure as critical, missing and beyond a

@@ -32,7 +32,9 @@ pub fn moment(event: &Event, recorded_at: Timestamp) -> Option<Timestamp> {
         | Event::LinkRemoved { at, .. }
         | Event::MonitoringStated { at, .. } => *at,
         Event::ResourceStored { meta } => meta.date.unwrap_or(meta.updated_at),
-        Event::PartsReceived { .. } | Event::ResourceMarked { .. } => recorded_at,
+        Event::PartsReceived { .. }
+        | Event::ResourceMarked { .. }
+        | Event::CorrectionRecorded { .. } => recorded_at,
         Event::ContributionReceived { value, .. } => value.effective_at.max(BEGIN),
     })
 }

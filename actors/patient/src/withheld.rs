@@ -147,7 +147,7 @@ impl Withheld {
             Event::ResourceMarked { resource, .. } | Event::MonitoringStated { resource, .. } => {
                 self.hides(resource)
             }
-            Event::PartsReceived { .. } => false,
+            Event::PartsReceived { .. } | Event::CorrectionRecorded { .. } => false,
             Event::ContributionReceived { value, .. } => self.hides_observation(&value.observation),
             Event::ScoreRecorded { .. } | Event::ScoresRecorded { .. } => {
                 self.needless == Some(Needless::Findings) || !self.resources.is_empty()

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actors_core::access::{Ask, Grant, Judge};
-use actors_core::{ERASE, RECORD_CONSENT};
+use actors_core::{CORRECT, ERASE, RECORD_CONSENT};
 use cedar_policy::{
     Authorizer, Context, Decision, Entities, Entity, EntityId as Name, EntityTypeName, EntityUid,
     PolicySet, Request, RestrictedExpression,
@@ -235,7 +235,7 @@ impl<'a> PolicyQuestion<'a> {
             of_principal: Cow::Borrowed(facilities),
             is_emergency: *is_emergency,
             purpose: Cow::Borrowed(ask.purpose),
-            action: if ask.operation == ERASE { ERASE } else { action(ask.action) },
+            action: policy_action(ask),
             resource,
             of_resource: Cow::Borrowed(of_resource),
             labels: Cow::Borrowed(&ask.facts.labels),
@@ -260,6 +260,17 @@ impl<'a> PolicyQuestion<'a> {
             consent: self.consent,
             records_consent: self.records_consent,
         }
+    }
+}
+
+/// Erasure and corrections are actions of their own, so that a policy can grant them separately.
+fn policy_action(ask: &Ask<'_>) -> &'static str {
+    if ask.operation == ERASE {
+        ERASE
+    } else if ask.action == AuditAction::Execute && ask.operation.starts_with(CORRECT) {
+        CORRECT
+    } else {
+        action(ask.action)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::directory::Directory;
 use crate::tls::ServerFiles;
 
 /// The roles of the policies that come with the program, sorted.
-pub const ROLES: [&str; 8] = [
+pub const ROLES: [&str; 9] = [
     "administrator",
     "auditor",
     "clinician",
@@ -21,6 +21,7 @@ pub const ROLES: [&str; 8] = [
     "operator",
     "privacy-officer",
     "receiver",
+    "records-manager",
     "system",
 ];
 

@@ -169,6 +169,7 @@ pub async fn submit(
         | Command::ListCalls { .. }
         | Command::NoteCall { .. }
         | Command::Erase
+        | Command::Correct(_)
         | Command::TellApart { .. }
         | Command::Notice(_)
         | Command::Timer(_)

@@ -33,6 +33,9 @@ pub(crate) async fn act(
     if let Some(step) = oversight::step(&form, &what) {
         return oversight::take(visit, &form, step).await;
     }
+    if what == "correct" {
+        return crate::pages::corrections::confirm::submit(visit, &form).await;
+    }
     let done = match steps::step(&form, api, &what).await {
         Some(done) => done,
         None if what == "observe" => crate::observe::record(&form, api, &shell).await,

@@ -90,6 +90,7 @@ const ENTRIES: [(&str, &[MenuEntry]); 4] = [
         "Oversight",
         &[
             entry("unpaid", "/console/unpaid", "Unpaid", &["patients"]),
+            entry("history", "/console/corrections", "Corrections", &["patients"]),
             entry("audit", "/console/audit", "Audit", &["audit"]),
             entry("key", "/console/settings", "Settings", &[]),
         ],

@@ -10,6 +10,7 @@ pub(crate) mod banner;
 pub(crate) mod beds;
 pub(crate) mod changed;
 pub(crate) mod chart;
+pub(crate) mod corrections;
 pub(crate) mod day;
 pub(crate) mod find;
 pub(crate) mod home;

@@ -43,6 +43,7 @@ impl Visit {
             ("shards", "") => pages::shards::page(self).await,
             ("runbook", name) => pages::runbook::page(name),
             ("unpaid", "") => pages::unpaid::page(self).await,
+            ("corrections", "") => pages::corrections::page(self).await,
             ("audit", "") => pages::audit::page(self).await,
             // Pages that do not change have nothing but their session watched.
             ("session", "") => Ok(pages::keys::page()),

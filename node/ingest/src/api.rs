@@ -12,6 +12,7 @@ mod calls;
 mod claims;
 mod cluster;
 mod copy;
+mod corrections;
 mod desk_counts;
 mod devices;
 mod disclosures;
@@ -28,6 +29,7 @@ pub(crate) mod load;
 mod lookup;
 mod me;
 mod original;
+mod overlays;
 mod past;
 mod patients;
 mod quarantine;
@@ -88,6 +90,12 @@ fn patient_routes() -> Router<Arc<App>> {
         .route("/api/v1/patients/{id}/unmerge", post(patients::post_unmerge))
         .route("/api/v1/patients/{id}/erase", post(patients::post_erase))
         .route("/api/v1/patients/{id}/oxygen-scale", post(patients::post_oxygen_scale))
+        .route("/api/v1/corrections", get(corrections::get_list))
+        .route("/api/v1/corrections/move", post(corrections::post_move))
+        .route("/api/v1/corrections/retract", post(corrections::post_retract))
+        .route("/api/v1/corrections/split", post(corrections::post_split))
+        .route("/api/v1/corrections/{correction}/revert", post(corrections::post_revert))
+        .route("/api/v1/overlays", get(overlays::get_list))
         .route("/api/v1/alerts", get(alerts::get_list))
         .route("/api/v1/alerts/watch", get(watch::get_watch))
         .route("/api/v1/alerts/load", get(calls::get_load))

@@ -111,6 +111,7 @@ impl ApiError {
                 | ErrorCode::ClinicalUnit
                 | ErrorCode::PatientUnknown
                 | ErrorCode::PatientAmbiguous
+                | ErrorCode::CorrectionRefused
                 | ErrorCode::EntityLimit
                 | ErrorCode::DeviceUnknown
                 | ErrorCode::DeviceValueUnattributed

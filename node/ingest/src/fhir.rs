@@ -46,6 +46,7 @@ pub(crate) mod read;
 mod reading;
 mod record_pages;
 mod recorded;
+pub(crate) mod refile;
 pub(crate) mod refuse;
 mod rehearse;
 pub(crate) mod renewed_snapshot;

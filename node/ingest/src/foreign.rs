@@ -15,6 +15,7 @@
 //! | `images` | whoever keeps images: they are more than what can be said of them |
 
 mod answers;
+mod archived;
 mod images;
 mod items;
 mod known;
@@ -34,6 +35,7 @@ use crate::gateway::Gateway;
 use crate::identity::DescribedPatient;
 
 pub(crate) use answers::x12_answers;
+pub(crate) use archived::archived_table_people;
 pub(crate) use images::{Keeper, images_follow_patient};
 pub use images::{KeepsImages, images_follow};
 pub(crate) use known::STATED_AT;

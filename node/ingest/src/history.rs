@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use actors_patient::corrections::is_superseded;
 use actors_patient::{Event, Patient, Withheld, moments as times};
 use actors_runtime::SubmitError;
 use actors_runtime::limits::REPLAY_ROWS_MAX;
@@ -13,6 +14,7 @@ use actors_runtime::load::{self, JournalRow};
 use actors_runtime::moments::{self, Direction, Moment, Moments};
 use actors_store::Snapshot;
 use schema_types::ids::EntityId;
+use schema_types::patient::Correction;
 use schema_types::time::Timestamp;
 
 use crate::gateway::{Caller, Gateway};
@@ -108,6 +110,7 @@ pub struct HistoryPage {
 pub struct VisibleRecord {
     entity: EntityId,
     withheld: Withheld,
+    corrections: Vec<Correction>,
 }
 
 /// A record, and those that were retired into it.
@@ -123,7 +126,8 @@ pub async fn record(
     let state = load::load::<Patient>(&*snapshot, &entity).await?.state;
     let labels = gateway.runtime.withheld_labels::<Patient>(caller.asking(), (&entity, &state));
     let withheld = Withheld::of(&state, &labels);
-    Ok((VisibleRecord { entity, withheld }, state.links.into_keys().collect()))
+    let corrections = state.corrections;
+    Ok((VisibleRecord { entity, withheld, corrections }, state.links.into_keys().collect()))
 }
 
 /// Reads a page.
@@ -241,9 +245,10 @@ struct RecordWalk {
 impl RecordWalk {
     async fn new(
         snapshot: &dyn Snapshot,
-        record: VisibleRecord,
+        mut record: VisibleRecord,
         wanted: &HistoryQuery,
     ) -> Result<Self, SubmitError> {
+        record.corrections.retain(|correction| correction.at <= wanted.known_at);
         let entity = record.entity.clone();
         let begin = (wanted.direction, wanted.begin(snapshot, &entity).await?);
         let moments = Moments::new(entity, begin, wanted.limit.saturating_add(1));
@@ -279,7 +284,20 @@ impl RecordWalk {
         if record.recorded_at > wanted.known_at {
             return;
         }
-        for (event, sequence) in moment.row.events.iter().zip(record.sequence..) {
+        let events = || moment.row.events.iter().zip(record.sequence..);
+        let is_misfiled = |(event, sequence): (&Event, u64)| {
+            is_superseded(&self.record.corrections, (sequence, record.message.as_ref()), event)
+        };
+        // Scores that were calculated from a misfiled value when it arrived go with that value.
+        let has_misfiled_value = !self.record.corrections.is_empty()
+            && events()
+                .any(|one| matches!(one.0, Event::ObservationRecorded { .. }) && is_misfiled(one))
+            && !events().any(|one| matches!(one.0, Event::CorrectionRecorded { .. }));
+        for (event, sequence) in events() {
+            let is_score = matches!(event, Event::ScoresRecorded { .. });
+            if is_misfiled((event, sequence)) || is_score && has_misfiled_value {
+                continue;
+            }
             if self.record.withheld.hides_event(event) || !(wanted.shows)(event) {
                 continue;
             }

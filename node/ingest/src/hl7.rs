@@ -4,6 +4,7 @@
 //! Sockets and frames are in [`crate::mllp`]; what the fields mean is in `schema-hl7`.
 
 mod answer;
+mod archived;
 mod as_fhir;
 mod batch;
 mod content;
@@ -32,6 +33,7 @@ use crate::gateway::{Caller, Gateway};
 use crate::quarantine::{self, RefusedInput};
 
 pub(crate) use answer::refusal;
+pub(crate) use archived::archived_person;
 pub use as_fhir::{complete_all, complete_stays};
 pub use batch::{FrameReply, receive_file, receive_frame};
 pub(crate) use failure::MessageFailure;

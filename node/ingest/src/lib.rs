@@ -15,6 +15,7 @@
 //! | `outbound` | sends HL7 v2 to other systems |
 //! | `identity`, `duplicates`, `joining` | whose record it is, and which records are one |
 //! | `item_id`, `merged` | where the orders, claims and other items of a patient are stored |
+//! | `corrections` | moves and retracts misfiled data, and splits records |
 //! | `quarantine`, `repair`, `rehearsal` | refused input, suggested repairs, and dry runs |
 //! | `reconcile` | compares derived data with the journal, and repairs it |
 //! | `test_data` | keeps test and training data out of patient records |
@@ -25,6 +26,7 @@
 mod api;
 pub mod arrivals;
 pub mod call_lists;
+mod corrections;
 mod definitions;
 pub mod device_feed;
 mod duplicates;

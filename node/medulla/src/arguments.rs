@@ -7,9 +7,10 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::client::trust::TrustArguments;
 use crate::commands::{
-    account, alert, audit, backup, bench, cert, claim, cluster, cohort, day, deidentify, device,
-    doctor, emergency, erase, explain, export, facility, governance, keys, measure, omop, patient,
-    policy, quarantine, query, receiver, registry, source, sql, store, trend, upgrade, view,
+    account, alert, audit, backup, bench, cert, claim, cluster, cohort, correction, day,
+    deidentify, device, doctor, emergency, erase, explain, export, facility, governance, keys,
+    measure, omop, patient, policy, quarantine, query, receiver, registry, source, sql, store,
+    trend, upgrade, view,
 };
 use crate::screen::Colours;
 use crate::settings::{self, Settings, Sources};
@@ -62,6 +63,8 @@ pub(crate) enum Command {
     Export(export::ExportArguments),
     #[command(subcommand)]
     Patient(patient::PatientCommand),
+    #[command(subcommand)]
+    Correction(correction::CorrectionCommand),
     #[command(subcommand)]
     Alert(alert::AlertCommand),
     #[command(subcommand)]
@@ -134,6 +137,7 @@ impl Command {
             | Self::Ingest(_)
             | Self::Export(_)
             | Self::Patient(_)
+            | Self::Correction(_)
             | Self::Alert(_)
             | Self::Quarantine(_)
             | Self::Source(_)

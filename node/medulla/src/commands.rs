@@ -12,6 +12,7 @@ pub(crate) mod cert;
 pub(crate) mod claim;
 pub(crate) mod cluster;
 pub(crate) mod cohort;
+pub(crate) mod correction;
 pub(crate) mod day;
 pub(crate) mod deidentify;
 pub(crate) mod device;

@@ -25,9 +25,10 @@ use std::process::ExitCode;
 
 use arguments::{Asked, Command};
 use commands::{
-    account, alert, audit, backup, bench, cert, claim, cluster, cohort, day, deidentify, device,
-    doctor, emergency, erase, explain, export, facility, governance, keys, measure, omop, patient,
-    policy, quarantine, query, receiver, registry, source, sql, store, trend, upgrade, view,
+    account, alert, audit, backup, bench, cert, claim, cluster, cohort, correction, day,
+    deidentify, device, doctor, emergency, erase, explain, export, facility, governance, keys,
+    measure, omop, patient, policy, quarantine, query, receiver, registry, source, sql, store,
+    trend, upgrade, view,
 };
 use failure::Failure;
 use screen::{Colours, Screen};
@@ -114,6 +115,7 @@ fn run(command: Command, screen: Screen) -> Result<(), Failure> {
             Command::Store(arguments) => Box::pin(store::run(arguments, screen)).await,
             Command::Ingest(arguments) => Box::pin(ingest::run(arguments, screen)).await,
             Command::Patient(command) => Box::pin(patient::run(command, screen)).await,
+            Command::Correction(command) => Box::pin(correction::run(command, screen)).await,
             Command::Alert(command) => Box::pin(alert::run(command, screen)).await,
             Command::Quarantine(command) => Box::pin(quarantine::run(command, screen)).await,
             Command::Source(command) => Box::pin(source::run(command, screen)).await,

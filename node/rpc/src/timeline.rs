@@ -107,6 +107,7 @@ pub(crate) fn write(mut builder: wire::timeline_item::Builder<'_>, item: &Journa
         | Event::ContributionReceived { .. }
         | Event::PartsReceived { .. }
         | Event::MonitoringStated { .. }
+        | Event::CorrectionRecorded { .. }
         | Event::ResourceMarked { .. } => {}
     }
 }
@@ -148,6 +149,9 @@ fn told(event: &Event) -> (&'static str, String) {
         | Event::AlertResolved { .. } => ("alert", "alert".to_owned()),
         Event::ContributionReceived { .. } => ("link", "value of a joined record".to_owned()),
         Event::PartsReceived { .. } => ("link", "stays of a joined record".to_owned()),
+        Event::CorrectionRecorded { correction, .. } => {
+            ("correction", format!("correction {}: {}", correction.id, correction.kind.label()))
+        }
         Event::MonitoringStated { resource, .. } => {
             ("resource", format!("{} changes what is expected at home", resource.resource_type))
         }

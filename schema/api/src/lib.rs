@@ -11,6 +11,7 @@ pub mod bedside;
 pub mod calling;
 pub mod claim;
 pub mod cluster;
+pub mod correction;
 pub mod day;
 pub mod device;
 pub mod duplicate;

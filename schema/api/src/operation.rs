@@ -4,6 +4,7 @@
 mod care;
 mod desk;
 mod people;
+mod records;
 mod site;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -156,10 +157,11 @@ const KNOWN_AT: Parameter =
     parameter("known-at", Holds::Instant, "Only with what was known at that time.");
 
 /// What stands in braces in paths: the name, an example and what it is.
-pub const PARTS: [(&str, &str, &str); 19] = [
+pub const PARTS: [(&str, &str, &str); 20] = [
     ("id", "N000012", "The patient: a key, or any identifier such as `NORTH.4711`."),
     ("patient", "N000012", "The patient: a key, or any identifier such as `NORTH.4711`."),
     ("alert", "critical-lactate", "The alert's `id`."),
+    ("correction", "5d41402abc4b2a76", "The correction's `id`."),
     ("facility", "NORTH", "Key of the facility."),
     ("ward", "ICU1", "Name of the ward."),
     ("device", "monitor-7", "Key of the device."),
@@ -184,9 +186,9 @@ pub const PARTS: [(&str, &str, &str); 19] = [
 
 /// All operations, in the order of the reference.
 pub fn operations() -> impl Iterator<Item = &'static Operation> {
-    [care::PATIENTS, care::ALERTS, care::PLACES, care::QUESTIONS, desk::SENDERS, desk::AUDIT]
+    [care::PATIENTS, records::CORRECTIONS, care::ALERTS, care::PLACES, care::QUESTIONS]
         .into_iter()
-        .chain([people::PEOPLE, site::SITE])
+        .chain([desk::SENDERS, desk::AUDIT, people::PEOPLE, site::SITE])
         .flatten()
 }
 

@@ -1,6 +1,7 @@
 //! The patient in words: events, state and the notices other entities send to a patient.
 
 mod alert;
+mod correction;
 mod identity;
 mod monitoring;
 mod notice;
@@ -27,6 +28,9 @@ use crate::time::Timestamp;
 pub use alert::{
     Alert, AlertCondition, AlertHandling, AlertStatus, Call, CallOutcome, CallStep, CallWay, Mute,
     Severity,
+};
+pub use correction::{
+    CorrectedItem, Correction, CorrectionKind, ItemChange, MISFILED, RecordIdentity,
 };
 pub use identity::IdentityDetails;
 pub use monitoring::{
@@ -420,6 +424,13 @@ pub enum PatientEvent {
         /// When.
         at: Timestamp,
     },
+    /// Misfiled data was moved, retracted or split off, or such a correction was reverted.
+    CorrectionRecorded {
+        /// This record's part.
+        correction: Box<Correction>,
+        /// Replaces the demographics and identifiers.
+        identity: Option<Box<RecordIdentity>>,
+    },
 }
 
 /// The live state of a patient: the fold of the events (DET-1).
@@ -459,4 +470,7 @@ pub struct PatientState {
     /// What resources say of monitoring at home; those that say nothing are not here.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub plans: BTreeMap<ResourceKey, KeptPlan>,
+    /// Corrections that affected this record, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub corrections: Vec<Correction>,
 }

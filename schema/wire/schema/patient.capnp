@@ -3,7 +3,9 @@
 
 using Common = import "common.capnp";
 using Calls = import "calls.capnp";
+using Corrections = import "corrections.capnp";
 using Monitoring = import "monitoring.capnp";
+using Privacy = import "privacy.capnp";
 
 enum Registration {
   unknown @0;  # never heard of
@@ -391,33 +393,6 @@ struct Contribution {
   value @2 :MeasuredValue;  # what was measured
 }
 
-enum Stance {
-  unknown @0;
-  unstated @1;  # only exceptions decide
-  deny @2;
-  permit @3;
-}
-
-# A rule of a consent; an empty list holds everywhere.
-struct Provision {
-  stance @0 :Stance;  # never unknown
-  fromUnixMicros @1 :Int64;  # from when on
-  untilUnixMicros @2 :Int64;  # until when, exclusive
-  actors @3 :List(Text);  # people, roles and organisations
-  purposes @4 :List(Text);  # HL7 v3 PurposeOfUse codes
-  labels @5 :List(Text);  # of what it is about
-  resourceTypes @6 :List(Text);  # of what it is about
-  exceptions @7 :List(Provision);  # rules that decide otherwise
-}
-
-# What a resource says about who may see the record.
-struct Marks {
-  resourceType @0 :Text;  # FHIR type of the resource
-  id @1 :Text;  # its id
-  labels @2 :List(Text);  # codes of security labels, sorted
-  consent @3 :Provision;  # null: none
-}
-
 struct PatientEvent {
   union {
     unset @0 :Void;
@@ -439,10 +414,11 @@ struct PatientEvent {
     linkRemoved @16 :RecordAndTime;  # two records were separated again
     contributionReceived @17 :Contribution;  # a value of a record retired into this one
     scoresRecorded @18 :ScoresRecorded;  # models ran on changed inputs
-    resourceMarked @19 :Marks;  # a resource says something else about access
+    resourceMarked @19 :Privacy.Marks;  # a resource says something else about access
     partsReceived @20 :Parts;  # stays and devices of a record retired into this one
     alertHandled @21 :AlertHandled;  # somebody or something handled it, and it stays open
     monitoringStated @22 :Monitoring.Stated;  # a resource says something else about monitoring
+    correctionRecorded @23 :Corrections.Recorded;  # misfiled data was corrected
   }
 }
 
@@ -461,10 +437,11 @@ struct PatientState {
   links @11 :List(Link);  # records retired into this one, sorted by id
   mergedInto @12 :RecordAndTime;  # the record this one was retired into, since when; null: none
   results @13 :List(ScoreResult);  # the current one of each model, in the order of declaration
-  marks @14 :List(Marks);  # of resources that have any, sorted by type and id
+  marks @14 :List(Privacy.Marks);  # of resources that have any, sorted by type and id
   newestHour @15 :UInt32;  # hours since 1970 of the last of news2Hours
   news2Hours @16 :List(UInt16);  # last result of each hour: minute * 256 + points + 1; 0: none
   plans @17 :List(Monitoring.KeptPlan);  # of monitoring at home, sorted by type and id
+  corrections @18 :List(Corrections.Correction);  # oldest first
 }
 
 # Values of a retired record.

@@ -29,6 +29,8 @@ mod audit_capnp;
 mod calls_capnp;
 #[path = "gen/common_capnp.rs"]
 mod common_capnp;
+#[path = "gen/corrections_capnp.rs"]
+mod corrections_capnp;
 #[path = "gen/device_capnp.rs"]
 mod device_capnp;
 #[path = "gen/facility_capnp.rs"]
@@ -39,6 +41,8 @@ mod journal_capnp;
 mod monitoring_capnp;
 #[path = "gen/patient_capnp.rs"]
 mod patient_capnp;
+#[path = "gen/privacy_capnp.rs"]
+mod privacy_capnp;
 #[path = "gen/rpc_capnp.rs"]
 pub mod rpc_capnp;
 

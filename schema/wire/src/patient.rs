@@ -3,6 +3,7 @@
 
 mod alert;
 mod calls;
+mod correction;
 mod event;
 mod measured;
 mod monitoring;

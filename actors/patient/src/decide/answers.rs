@@ -40,6 +40,7 @@ pub(super) fn decide_answer(draft: &mut Draft<'_>, command: Command) -> Decided 
         | Command::Notice(_)
         | Command::Timer(_)
         | Command::Read(_)
+        | Command::Correct(_)
         | Command::Erase
         | Command::TellApart { .. } => {
             Err(Refusal::wrong(ErrorCode::BadRequest, "that is no answer to an alert"))

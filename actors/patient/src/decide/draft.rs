@@ -12,8 +12,8 @@ use schema_types::history::{Series, insert_arriving, is_last};
 use schema_types::ids::{EncounterId, EntityId, EntityKind, ObservationId};
 use schema_types::measure::Measure;
 use schema_types::patient::{
-    Alert, AlertCondition, AlertStatus, Demographics, Encounter, EncounterStatus, Identifier,
-    KeptPlan, Link, MeasuredValue,
+    Alert, AlertCondition, AlertStatus, Demographics, Encounter, EncounterStatus, KeptPlan, Link,
+    MeasuredValue,
 };
 use schema_types::privacy::AccessMarks;
 use schema_types::score::Scores;
@@ -155,12 +155,10 @@ impl<'a> Draft<'a> {
     /// Copies what the event is about to change.
     fn touch(&mut self, event: &Event) {
         match event {
-            Event::MovementRecorded { encounter, .. } => {
-                if let Some(stay) = self.base.encounters.get(encounter) {
-                    let stays = &mut self.work.encounters;
-                    stays.entry(encounter.clone()).or_insert_with(|| stay.clone());
-                }
-                self.stays_touched.insert(encounter.clone());
+            Event::MovementRecorded { encounter, .. } => self.touch_stay(encounter),
+            Event::CorrectionRecorded { correction, .. } => {
+                correction.encounters.iter().for_each(|id| self.touch_stay(id));
+                self.copy_demographics();
             }
             Event::AlertRaised { alert } => self.touch_alert(&alert.condition),
             Event::AlertSuppressed { condition, .. }
@@ -175,11 +173,7 @@ impl<'a> Draft<'a> {
             | Event::ContributionReceived { .. }
             | Event::PartsReceived { .. } => self.copy_links(),
             Event::MonitoringStated { .. } => self.copy_plans(),
-            Event::DemographicsStated { .. } => {
-                if !std::mem::replace(&mut self.copied.demographics, true) {
-                    self.work.demographics = self.base.demographics.clone();
-                }
-            }
+            Event::DemographicsStated { .. } => self.copy_demographics(),
             Event::DeviceAssociated { .. } | Event::DeviceDissociated { .. } => {
                 if !std::mem::replace(&mut self.copied.devices, true) {
                     self.work.devices = self.base.devices.clone();
@@ -190,6 +184,19 @@ impl<'a> Draft<'a> {
             | Event::ScoresRecorded { .. }
             | Event::ResourceStored { .. }
             | Event::ResourceMarked { .. } => {}
+        }
+    }
+
+    fn touch_stay(&mut self, id: &EncounterId) {
+        if let Some(stay) = self.base.encounters.get(id) {
+            self.work.encounters.entry(id.clone()).or_insert_with(|| stay.clone());
+        }
+        self.stays_touched.insert(id.clone());
+    }
+
+    fn copy_demographics(&mut self) {
+        if !std::mem::replace(&mut self.copied.demographics, true) {
+            self.work.demographics = self.base.demographics.clone();
         }
     }
 
@@ -388,10 +395,7 @@ impl<'a> Draft<'a> {
         let known = &self.base.demographics.identifiers;
         for identifier in &self.work.demographics.identifiers {
             if known.binary_search(identifier).is_err() {
-                self.effects.push(Effect::PutIndex(IndexEntry::Identifier {
-                    system: indexed_system(identifier),
-                    value: identifier.value.clone(),
-                }));
+                self.effects.push(Effect::PutIndex(crate::found::identifier_row(identifier)));
             }
         }
     }
@@ -481,15 +485,6 @@ impl<'a> Draft<'a> {
             }
         }
     }
-}
-
-/// The assigner under which a number finds the record. Numbers of visits and accounts find it for
-/// people who look, but are nobody's identity: they have an assigner of their own.
-fn indexed_system(identifier: &Identifier) -> String {
-    if identifier.is_of_person() {
-        return identifier.system.clone();
-    }
-    format!("{}#{}", identifier.system, identifier.type_code)
 }
 
 fn locations(movement: &Movement) -> impl Iterator<Item = &Location> {

@@ -41,6 +41,8 @@ pub(super) enum Origin {
     Fhir,
     /// From a device entity, which knows of them.
     Device,
+    /// From a correction: they become resources, and their device is not notified again.
+    Correction,
 }
 
 /// The observations of one command, until they are scored.
@@ -226,7 +228,7 @@ pub(super) fn record(
         draft.push_effect(Effect::PutIndex(IndexEntry::Observation { id }));
         draft.push_effect(Effect::PutIndex(IndexEntry::Found(by_code(&observation))));
     }
-    if origin != Origin::Device {
+    if matches!(origin, Origin::Message | Origin::Fhir) {
         note_device(batch, &observation, now);
     }
     batch.flagged.extend(flagged::Flagged::of(&observation));

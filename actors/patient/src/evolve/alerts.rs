@@ -62,6 +62,7 @@ pub(super) fn evolve_alert(state: &mut State, event: &Event) {
         | Event::ContributionReceived { .. }
         | Event::PartsReceived { .. }
         | Event::MonitoringStated { .. }
+        | Event::CorrectionRecorded { .. }
         | Event::ResourceMarked { .. } => {}
     }
 }

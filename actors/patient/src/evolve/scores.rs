@@ -117,6 +117,7 @@ impl<'a> Ground<'a> {
             | Event::ResourceStored { .. }
             | Event::ResourceMarked { .. }
             | Event::MonitoringStated { .. }
+            | Event::CorrectionRecorded { .. }
             | Event::PartsReceived { .. }
             | Event::DeviceAssociated { .. }
             | Event::DeviceDissociated { .. }

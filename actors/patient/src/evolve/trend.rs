@@ -50,6 +50,7 @@ pub(super) fn forget(state: &mut State, event: &Event) {
         | Event::ResourceStored { .. }
         | Event::ResourceMarked { .. }
         | Event::MonitoringStated { .. }
+        | Event::CorrectionRecorded { .. }
         | Event::PartsReceived { .. }
         | Event::DeviceAssociated { .. }
         | Event::DeviceDissociated { .. } => {}

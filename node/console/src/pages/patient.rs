@@ -124,6 +124,9 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
                 (part("images", chart.images()))
                 (part("devices", chart.devices()))
                 (part("record", chart.record()))
+                p."no-print" {
+                    a href=(super::corrections::address(&view.patient)) { "Correct misfiled data" }
+                }
             }
         }
     };

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use actors_patient::command::{Command, Read};
+use actors_patient::corrections::is_split_off;
 use actors_patient::{Patient, Withheld};
 use actors_runtime::entity_ref;
 use actors_store::{Snapshot, keys};
@@ -54,7 +55,9 @@ async fn original(
     }
     let snapshot = gateway.runtime.snapshot().await?;
     let content = archived(&*snapshot, &patient, digest).await?;
-    let Some(content) = content else {
+    let record = gateway.runtime.known_state::<Patient>(&*snapshot, &patient).await?;
+    let Some(content) = content.filter(|_| !is_split_off(&record.state.corrections, &digest))
+    else {
         let reason = "no such message is kept for this patient alone";
         let error = ApiError::new(ErrorCode::FhirNotFound, reason);
         return Err(audit_refusal(app, asked, (patient, OPERATION), error).await);

@@ -10,8 +10,8 @@ use schema_types::clinical::{
 use schema_types::ids::{EntityId, MessageDigest, PrincipalId, SourceId};
 use schema_types::measure::Measure;
 use schema_types::patient::{
-    Alert, AlertCondition, AlertHandling, AlertStatus, DemographicsPatch, FieldUpdate, LinkRole,
-    MeasuredValue, PatientEvent, ReferenceStanding, Severity,
+    Alert, AlertCondition, AlertHandling, AlertStatus, Correction, DemographicsPatch, FieldUpdate,
+    LinkRole, MeasuredValue, PatientEvent, ReferenceStanding, Severity,
 };
 use schema_types::privacy::AccessMarks;
 use schema_types::score::ScoreResult;
@@ -175,6 +175,7 @@ fn item(on: &ItemContext<'_>, event: &PatientEvent) -> Option<TimelineItem> {
         PatientEvent::ContributionReceived { from, measure, value } => {
             contributed(on, from, (*measure, value))
         }
+        PatientEvent::CorrectionRecorded { correction, .. } => corrected(on, correction),
         PatientEvent::MonitoringStated { resource, plan, .. } => {
             let (results, limits) = (plan.expected.len(), plan.limits.len());
             let what = format!("expects {results} results at home and has {limits} limits");
@@ -184,6 +185,10 @@ fn item(on: &ItemContext<'_>, event: &PatientEvent) -> Option<TimelineItem> {
             on.item("access", marked(resource, marks))
         }
     })
+}
+
+fn corrected(on: &ItemContext<'_>, correction: &Correction) -> TimelineItem {
+    on.item("correction", format!("correction {}: {}", correction.id, correction.kind.label()))
 }
 
 /// What was done with an alert that stays open.

@@ -66,6 +66,7 @@ impl AlertChanges {
             | PatientEvent::ContributionReceived { .. }
             | PatientEvent::PartsReceived { .. }
             | PatientEvent::MonitoringStated { .. }
+            | PatientEvent::CorrectionRecorded { .. }
             | PatientEvent::ResourceMarked { .. } => return,
         };
         self.changed.insert(condition.clone());

@@ -298,7 +298,7 @@ fn merges(exchange: &Exchange, facts: &FhirFacts, this: &EntityId) -> Vec<Follow
         .collect()
 }
 
-fn write(
+pub(super) fn write(
     exchange: &Exchange,
     wanted: &WriteRequest<'_>,
     facts: &mut FhirFacts,

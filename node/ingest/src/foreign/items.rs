@@ -11,6 +11,7 @@ use schema_types::ids::{EntityId, EntityKind};
 use schema_x12::{ClaimMatch, answered_claim, payer_numbers, same_claim};
 use serde_json::Value;
 
+use crate::corrections::check_not_moved;
 use crate::error::ApiError;
 use crate::fhir::{derived, index, stored};
 use crate::gateway::Gateway;
@@ -59,7 +60,8 @@ impl Items<'_> {
         (resource, place): (&Value, &str),
     ) -> Result<Located, ApiError> {
         let (mut stored, free) = self.sequence(resource_type, first).await?;
-        stored.retain(|one| self.has_same_patient(one, resource));
+        let is_foreign = |one: &mut StoredItem| !self.has_same_patient(one, resource);
+        let foreign: Vec<String> = stored.extract_if(.., is_foreign).map(|one| one.id).collect();
         let same = match resource_type {
             "Claim" => self.claim(&stored, (resource, place)).await?,
             "ClaimResponse" => stored.iter().position(|one| {
@@ -72,6 +74,11 @@ impl Items<'_> {
             Some(at) => Some(stored.swap_remove(at)),
             None => self.in_merged_record(resource_type, resource).await?,
         };
+        for id in foreign.iter().filter(|_| same.is_none()) {
+            for record in &self.records {
+                check_not_moved(self.snapshot, record, (resource_type, id)).await?;
+            }
+        }
         match (same, free) {
             (Some(same), _) => Ok((same.id, Some(same.owner))),
             (None, Some(id)) => Ok((id, None)),

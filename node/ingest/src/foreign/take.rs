@@ -240,7 +240,7 @@ async fn check(gateway: &Gateway, caller: &Caller, file: &ForeignFile) -> Result
 }
 
 /// Reads a file by what is known of its source; `mapping` is tried instead of the source's own.
-async fn read_file(
+pub(super) async fn read_file(
     gateway: &Gateway,
     file: &ForeignFile,
     mapping: Option<&str>,

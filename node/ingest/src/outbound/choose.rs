@@ -252,6 +252,7 @@ impl PatientNews {
                     | PatientEvent::ContributionReceived { .. }
                     | PatientEvent::PartsReceived { .. }
                     | PatientEvent::MonitoringStated { .. }
+                    | PatientEvent::CorrectionRecorded { .. }
                     | PatientEvent::ResourceMarked { .. } => {}
                 }
             }

@@ -401,6 +401,7 @@ impl ScoreNews {
             | PatientEvent::ContributionReceived { .. }
             | PatientEvent::PartsReceived { .. }
             | PatientEvent::MonitoringStated { .. }
+            | PatientEvent::CorrectionRecorded { .. }
             | PatientEvent::ResourceMarked { .. } => {}
         }
     }

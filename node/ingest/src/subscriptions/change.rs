@@ -153,6 +153,7 @@ impl Changes<'_> {
             | PatientEvent::ContributionReceived { .. }
             | PatientEvent::PartsReceived { .. }
             | PatientEvent::MonitoringStated { .. }
+            | PatientEvent::CorrectionRecorded { .. }
             | PatientEvent::ResourceMarked { .. } => {}
         }
     }

@@ -14,6 +14,7 @@ mod compressed;
 mod conditions;
 mod consent;
 mod corpus;
+mod corrections;
 mod desk;
 mod device_attribution;
 mod devices;

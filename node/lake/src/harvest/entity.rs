@@ -50,6 +50,9 @@ impl Stale {
                     self.encounters.insert(meta.key.id.clone());
                 }
             }
+            PatientEvent::CorrectionRecorded { correction, .. } => {
+                self.stays.extend(correction.encounters.iter().map(|id| id.as_str().to_owned()));
+            }
             PatientEvent::AlertRaised { alert } => {
                 self.alerts.insert(alert.condition.clone());
             }

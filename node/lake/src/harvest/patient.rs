@@ -9,8 +9,8 @@ use rust_decimal::prelude::ToPrimitive as _;
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
 use schema_types::ids::EntityId;
 use schema_types::patient::{
-    AdministrativeSex, Alert, AlertStatus, DECEASED_AT_UNKNOWN, EncounterStatus, PatientState,
-    Registration, Severity,
+    AdministrativeSex, Alert, AlertStatus, DECEASED_AT_UNKNOWN, EncounterStatus, MISFILED,
+    PatientState, Registration, Severity,
 };
 use schema_types::score::ScoreResult;
 use schema_types::time::Timestamp;
@@ -244,6 +244,11 @@ impl Writer<'_> {
     pub(crate) fn observation(&mut self, one: &Observation, (at, order): (Timestamp, u64)) {
         let whereabouts = self.whereabouts;
         let key = self.row_key(&[one.id.as_str()]);
+        let is_misfiled = matches!(&one.value, ObservationValue::Absent(why) if why == MISFILED);
+        if is_misfiled && one.status == ObservationStatus::Withdrawn {
+            self.table("observation").gone.push((key, order));
+            return;
+        }
         let visit = whereabouts.at(one.effective_at, one.encounter.as_ref());
         let stay = one.encounter.as_ref().or_else(|| visit.map(|visit| &visit.encounter));
         let stay = stay.map(|stay| self.encounter_key(stay.as_str()));

@@ -33,7 +33,7 @@ pub(crate) enum AccountCommand {
         /// The name, which the audit log shows
         name: String,
         /// A role that policies know: clinician, labelled-records, operator, auditor,
-        /// administrator, privacy-officer, receiver, system
+        /// administrator, privacy-officer, records-manager, receiver, system
         #[arg(long, value_name = "ROLE", required = true)]
         role: Vec<String>,
         /// Where the person works; nowhere named: not bound to a facility

@@ -55,6 +55,13 @@ fn every_page_shows_what_the_node_knows() {
     assert!(page(&node, "wards").contains("ICU1"));
     assert!(!page(&node, "wall?ward=ICU1").contains("BROOK"), "nobody is named on a wall");
     assert!(page(&node, "find?q=ada").contains("BROOK"));
+    let items = page(&node, "corrections?patient=4711");
+    let item = items.split("name=\"item\" value=\"").nth(1).unwrap().split('"').next().unwrap();
+    let form = format!("to=/console/corrections&kind=retract&patient=4711&reason=x&item={item}");
+    assert!(exchange(&node, "POST /console/do/correct", "", &form).contains("Removed (1)"));
+    assert!(page(&node, "corrections?overlays=1").contains("No corrections"));
+    exchange(&node, "POST /console/do/correct", "", &format!("{form}&confirmed=yes"));
+    assert!(page(&node, "corrections").contains("Retract, 1 item"));
     for path in ["", "alerts", "population", "sources", "nodes", "shards", "audit"] {
         page(&node, path);
     }

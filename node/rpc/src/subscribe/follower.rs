@@ -162,6 +162,7 @@ pub(crate) fn alert_change(event: &Event) -> Option<(AlertChange, &AlertConditio
         | Event::ContributionReceived { .. }
         | Event::PartsReceived { .. }
         | Event::MonitoringStated { .. }
+        | Event::CorrectionRecorded { .. }
         | Event::ResourceMarked { .. } => None,
     }
 }

@@ -12,6 +12,7 @@ use super::alert::{
     read_alert, read_condition, read_severity, severity, write_alert, write_condition,
 };
 use super::calls::{read_handled, write_handled};
+use super::correction::{read_correction_recorded, write_correction_recorded};
 use super::measured::{
     read_measured_value, read_result, read_score, write_measured_value, write_result, write_score,
 };
@@ -104,6 +105,10 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
         Event::PartsReceived { from, stays, devices, plans } => {
             let parts = builder.init_parts_received();
             write_parts(parts, from, stays, devices.as_ref(), plans.as_ref());
+        }
+        Event::CorrectionRecorded { correction, identity } => {
+            let recorded = builder.init_correction_recorded();
+            write_correction_recorded(recorded, correction, identity.as_deref());
         }
         Event::MonitoringStated { resource, plan, at } => {
             write_plan_stated(builder.init_monitoring_stated(), (resource, plan, *at));
@@ -278,6 +283,7 @@ pub(super) fn read_event(
             let Parts { from, stays, devices, plans } = read_parts(parts?)?;
             Event::PartsReceived { from, stays, devices, plans }
         }
+        Which::CorrectionRecorded(recorded) => read_correction_recorded(recorded?)?,
         Which::MonitoringStated(stated) => {
             let (resource, plan, at) = read_plan_stated(stated?)?;
             Event::MonitoringStated { resource, plan, at }

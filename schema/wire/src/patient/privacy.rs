@@ -8,7 +8,7 @@ use crate::common::{
     list_length, mirrored_enum, put_list, read_list, read_text, read_texts, write_texts,
 };
 use crate::error::WireError;
-use crate::patient_capnp as wire;
+use crate::privacy_capnp as wire;
 
 mirrored_enum!(strict stance, read_stance, ConsentDecision, wire::Stance, "stance",
     [Unstated, Deny, Permit]);

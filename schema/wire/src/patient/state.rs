@@ -10,6 +10,7 @@ use schema_types::score::{Score, Scores};
 use schema_types::time::Timestamp;
 
 use super::alert::{read_alert, read_alert_entry, write_alert, write_alert_entry};
+use super::correction::{read_correction, write_correction};
 use super::event::{
     read_device_change, read_record_and_time, write_device_change, write_record_and_time,
 };
@@ -65,6 +66,7 @@ pub(super) fn write_state(mut builder: wire::patient_state::Builder<'_>, state: 
     put_list!(builder.init_marks, &state.marks, write_marks);
     write_trend(builder.reborrow(), &state.trend);
     put_list!(builder.init_plans, &state.plans, write_kept_plan);
+    put_list!(builder.init_corrections, &state.corrections, write_correction);
     if !state.scores.is_empty() {
         let mut results = builder.init_results(list_length(state.scores.len()));
         for (index, result) in (0..).zip(state.scores.values()) {
@@ -106,6 +108,7 @@ pub(super) fn read_state(
         marks: read_map(reader.get_marks(), read_marks, "marked resource")?,
         trend: read_trend(reader)?,
         plans: read_map(reader.get_plans(), read_kept_plan, "plan")?,
+        corrections: read_list(reader.get_corrections(), read_correction)?,
     })
 }
 

@@ -4,6 +4,7 @@
 mod calls;
 pub(crate) mod clinical;
 pub(crate) mod common;
+mod corrections;
 mod journal;
 mod monitoring;
 mod notices;

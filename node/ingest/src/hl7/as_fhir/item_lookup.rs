@@ -1,7 +1,7 @@
 //! Finds the stored items that a message may be about, in the patient's record and in all that are
 //! merged with it, and gives new items their ids. `item_identity` decides among the candidates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::{AuditNote, Rejection};
 use actors_runtime::SubmitError;
@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::ResourceMaker;
 use super::item_identity::{Candidate, Comparison, Decision, Item};
+use crate::corrections::{check_not_moved, split_id};
 use crate::fhir::derived::{self, Known, derived_id};
 use crate::{item_id, merged};
 
@@ -64,6 +65,8 @@ pub(super) struct Items {
     patient: EntityId,
     /// The patient first; empty until needed.
     records: Vec<EntityId>,
+    /// The records from which corrections have moved items to these.
+    sources: BTreeSet<EntityId>,
     /// By id; `None`: the id is free.
     entries: BTreeMap<Key, Option<Entry>>,
     /// The ids that this message has used with a name.
@@ -84,8 +87,8 @@ fn first_id(record: &EntityId, resource_type: &str, name: &str) -> String {
 
 impl Items {
     pub(super) fn new(patient: &EntityId) -> Self {
-        let (entries, named, searched) = Default::default();
-        Self { patient: patient.clone(), records: Vec::new(), entries, named, searched }
+        let (sources, entries, named, searched) = Default::default();
+        Self { patient: patient.clone(), records: Vec::new(), sources, entries, named, searched }
     }
 
     pub(super) const fn patient(&self) -> &EntityId {
@@ -139,6 +142,7 @@ impl Items {
                     let at = (resource_type, id.as_str());
                     let keeper = derived::keeper(maker.gateway, maker.snapshot, at).await?;
                     if keeper.is_some_and(|keeper| keeper != owner) {
+                        check_not_moved(maker.snapshot, &owner, at).await?;
                         continue;
                     }
                     known
@@ -197,7 +201,8 @@ impl Items {
         reach: Reach<'_>,
     ) -> Result<Vec<String>, SubmitError> {
         if self.records.is_empty() {
-            self.records = merged::records(maker.snapshot, &self.patient).await?;
+            (self.records, self.sources) =
+                merged::records_and_sources(maker.snapshot, &self.patient).await?;
         }
         let (resource_type, mut ids) = (item.resource_type, Vec::new());
         let mut names = item.names.clone();
@@ -213,6 +218,7 @@ impl Items {
                     ids.push(id);
                 }
             }
+            ids.extend(self.received(maker, (resource_type, &name)).await?);
             let used = self.named.get(&(resource_type.to_owned(), name));
             ids.extend(used.into_iter().flatten().cloned());
         }
@@ -221,8 +227,30 @@ impl Items {
         for number in numbers {
             ids.extend(self.search(maker, (resource_type, number)).await?);
         }
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         ids.retain(|id| seen.insert(id.clone()));
+        Ok(ids)
+    }
+
+    /// The ids of the items with a name that a correction has moved or copied to the patient.
+    async fn received(
+        &mut self,
+        maker: &ResourceMaker<'_>,
+        (resource_type, name): (&str, &str),
+    ) -> Result<Vec<String>, SubmitError> {
+        let (patient, mut ids) = (self.patient.clone(), Vec::new());
+        for source in self.sources.clone() {
+            for id in item_id::sequence(&first_id(&source, resource_type, name)) {
+                if derived::known(maker.snapshot, &source, (resource_type, &id)).await?.is_none() {
+                    break;
+                }
+                for id in [split_id(&id, &patient), id] {
+                    if self.entry(maker, &patient, (resource_type, &id)).await?.is_some() {
+                        ids.push(id);
+                    }
+                }
+            }
+        }
         Ok(ids)
     }
 

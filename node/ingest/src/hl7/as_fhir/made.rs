@@ -8,6 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schema_fhir::extract::{CONFIDENTIALITY, SENSITIVITY};
 use schema_hl7::message::Segment;
 use schema_hl7::{Hl7Error, MessagePosition};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_v2map::Action;
 use serde_json::{Map, Value, json};
@@ -250,7 +251,14 @@ impl Drafts {
         let mut found = match self.items.claim(maker, &item, Reach::NAMES).await? {
             Lookup::Found(found) => found,
             // These segments come with an admission or with results, which must not wait.
-            Lookup::New | Lookup::Ambiguous => vec![self.items.create(maker, &item).await?],
+            Lookup::New | Lookup::Ambiguous => match self.items.create(maker, &item).await {
+                Err(SubmitError::Rejected(moved)) if moved.code == ErrorCode::CorrectionRefused => {
+                    let reason = "a correction has moved this item to another patient";
+                    maker.leave([Hl7Error::data_type(position, reason)]);
+                    return Ok(None);
+                }
+                created => vec![created?],
+            },
         };
         let (located, status) = (found.remove(0), status_of(&body));
         let id = located.id.clone();

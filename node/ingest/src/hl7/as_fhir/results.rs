@@ -55,8 +55,10 @@ impl ResourceMaker<'_> {
                 let name = format!("{}\n{}", observation.id, patient.key());
                 let digest = MessageDigest::of(name.as_bytes()).to_hex();
                 let own = ObservationId::new(format!("hl7-{}", &digest[..32]));
-                let others = report.other_names.remove(&observation.id);
-                report.other_names.extend(others.map(|others| (own.clone(), others)));
+                // By its first id the patient recognises a result that a correction has moved away.
+                let mut others = report.other_names.remove(&observation.id).unwrap_or_default();
+                others.push(observation.id.clone());
+                report.other_names.insert(own.clone(), others);
                 observation.id = own;
             }
         }

@@ -21,6 +21,7 @@ use super::clinical::{
     observations_by_value, troponin,
 };
 use super::common::{Named, at, decimal, device, patient, provenance};
+use super::corrections::{correction_events, state_with_corrections};
 use super::monitoring::{monitoring_events, state_of_plans};
 use super::statements::{flagged_alert, state_of_ranges, state_of_statements};
 
@@ -201,7 +202,7 @@ pub(crate) fn events() -> Vec<Named<PatientEvent>> {
     events.extend(alert_events());
     events.extend(handled_events());
     events.extend(joining_events());
-    events.extend(monitoring_events());
+    events.extend(monitoring_events().into_iter().chain(correction_events()));
     events
 }
 
@@ -438,6 +439,7 @@ fn full_state() -> PatientState {
         marks: BTreeMap::new(),
         trend: Default::default(),
         plans: BTreeMap::new(),
+        corrections: Vec::new(),
     }
 }
 
@@ -496,5 +498,6 @@ pub(crate) fn states() -> Vec<Named<PatientState>> {
         ("patient-state-statements", state_of_statements()),
         ("patient-state-usual", state_of_ranges()),
         ("patient-state-plans", state_of_plans()),
+        ("patient-state-corrections", state_with_corrections()),
     ]
 }

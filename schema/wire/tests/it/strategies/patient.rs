@@ -427,6 +427,7 @@ impl Tape {
                 (tape.resource_meta().key, marks)
             }),
             trend: self.trend(),
+            corrections: Vec::new(),
             plans: self.map(Self::kept_plan),
         }
     }

@@ -3,8 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use actors_patient::command::*;
+use actors_patient::corrections::CorrectionCommand;
+use schema_types::clinical::Observation;
 use schema_types::ids::{AlertId, EntityKind};
 use schema_types::patient::*;
+use schema_types::patient::{Correction, CorrectionKind};
 use schema_types::phi::Phi;
 
 use super::words::{Seed, assert_covers};
@@ -40,6 +43,7 @@ pub(super) fn commands(seed: &Seed) -> Vec<Command> {
         Command::NoteCall { alert, call: seed.small(), delivered: seed.flag },
         Command::Timer(escalate),
         Command::Timer(Timer::LookForResults { due: at }),
+        Command::Correct(Box::new(correction(seed, report.observations.clone()))),
         Command::Erase,
         Command::TellApart { other },
     ];
@@ -67,8 +71,36 @@ pub(super) fn commands(seed: &Seed) -> Vec<Command> {
         Command::Read(_),
         Command::Erase,
         Command::TellApart { .. },
+        Command::Correct(_),
     );
     commands
+}
+
+fn correction(seed: &Seed, observations: Vec<Observation>) -> CorrectionCommand {
+    let correction = Correction {
+        id: seed.text.clone(),
+        kind: CorrectionKind::Split,
+        is_source: seed.flag,
+        other: None,
+        reason: Phi::new(seed.text.clone()),
+        by: Default::default(),
+        at: seed.at(),
+        sequence: seed.small().into(),
+        items: Vec::new(),
+        messages: vec![seed.provenance().message],
+        encounters: Vec::new(),
+    };
+    CorrectionCommand {
+        correction,
+        sequence: seed.small().into(),
+        withdrawn: observations.clone(),
+        deletions: writes(seed),
+        identity: Some(Default::default()),
+        movements: Vec::new(),
+        writes: writes(seed),
+        observations,
+        marks: Vec::new(),
+    }
 }
 
 fn reports(seed: &Seed) -> Vec<AdtReport> {
@@ -336,6 +368,7 @@ fn state(seed: &Seed) -> PatientState {
         merged_into: seed.maybe((other, at)),
         marks: BTreeMap::new(),
         trend: Default::default(),
+        corrections: Vec::new(),
         plans: BTreeMap::from([(seed.key(), kept_plan(seed))]),
     }
 }

@@ -1,0 +1,300 @@
+//! `/api/v1/corrections`: move, retract, split and revert, and the list of corrections.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use actors_patient::corrections::operation;
+use actors_patient::{Patient, Withheld};
+use actors_runtime::load;
+use axum::body::Body;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use bytes::Bytes;
+use schema_api::correction::{
+    self as api, Attribution, CorrectedRecord, CorrectionList, CorrectionResult, MoveItemsRequest,
+    PersonSummary, RetractItemsRequest, RevertRequest, SplitRecordRequest,
+};
+use schema_fhir::render::gender_code;
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::{EntityId, MessageDigest};
+use schema_types::patient::{
+    CorrectedItem, Correction, CorrectionKind, Demographics, ItemChange, PatientState,
+};
+use serde::de::DeserializeOwned;
+
+use super::access::{
+    WriteBody, admit, audit, audit_refusal, check_purpose, next_page, open_page, page_of, posted,
+};
+use super::lookup;
+use crate::corrections::{
+    Applied, Operation, REASON_CHARACTERS_MAX, Request, Selection, correct, index, parse_reference,
+    reference,
+};
+use crate::error::ApiError;
+use crate::http::answer::{ApiResult, finish, finish_write};
+use crate::http::app::App;
+use crate::http::request::RequestHead;
+use crate::json::instant;
+use crate::limits::PAGE_ITEMS_MAX;
+
+const LIST: &str = "list-corrections";
+/// Hexadecimal digits of a correction's id.
+const ID_DIGITS: usize = 16;
+
+type WriteResult = ApiResult<(CorrectionResult, bool)>;
+
+/// `POST /api/v1/corrections/move`.
+pub(crate) async fn post_move(
+    State(app): State<Arc<App>>,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    let work = async {
+        let (body, posted) = parse::<MoveItemsRequest>(&app, &asked, body).await?;
+        let selection = selection(&body.items, &body.messages)?;
+        let name = operation(CorrectionKind::Move);
+        let patient = lookup::patient(&app, &asked, &body.patient, &name).await?;
+        let target = lookup::patient(&app, &asked, &body.target, &name).await?;
+        let what = (new_id(&posted), patient, Operation::Move { selection, target });
+        run((&app, &asked, &posted), what, (&body.reason, body.dry_run)).await
+    };
+    finish_write(Box::pin(work).await)
+}
+
+/// `POST /api/v1/corrections/retract`.
+pub(crate) async fn post_retract(
+    State(app): State<Arc<App>>,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    let work = async {
+        let (body, posted) = parse::<RetractItemsRequest>(&app, &asked, body).await?;
+        let selection = selection(&body.items, &body.messages)?;
+        let name = operation(CorrectionKind::Retract);
+        let patient = lookup::patient(&app, &asked, &body.patient, &name).await?;
+        let what = (new_id(&posted), patient, Operation::Retract { selection });
+        run((&app, &asked, &posted), what, (&body.reason, body.dry_run)).await
+    };
+    finish_write(Box::pin(work).await)
+}
+
+/// `POST /api/v1/corrections/split`.
+pub(crate) async fn post_split(
+    State(app): State<Arc<App>>,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    let work = async {
+        let (body, posted) = parse::<SplitRecordRequest>(&app, &asked, body).await?;
+        let (messages, person) = (digests(&body.messages)?, body.person);
+        if messages.is_empty() && person.is_none() {
+            return Err(ApiError::bad_request("person or messages is required"));
+        }
+        let name = operation(CorrectionKind::Split);
+        let patient = lookup::patient(&app, &asked, &body.patient, &name).await?;
+        let target = match &body.target {
+            Some(target) => Some(lookup::patient(&app, &asked, target, &name).await?),
+            None => None,
+        };
+        let what = (new_id(&posted), patient, Operation::Split { messages, person, target });
+        run((&app, &asked, &posted), what, (&body.reason, body.dry_run)).await
+    };
+    finish_write(Box::pin(work).await)
+}
+
+/// `POST /api/v1/corrections/{correction}/revert`.
+pub(crate) async fn post_revert(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+    asked: RequestHead,
+    body: Body,
+) -> Response {
+    let work = async {
+        let (body, posted) = parse::<RevertRequest>(&app, &asked, body).await?;
+        let (name, desk) = (operation(CorrectionKind::Revert), app.gateway.facility("patients"));
+        check_purpose(&app, &asked, desk.clone(), &name).await?;
+        let found = match id.len() {
+            ID_DIGITS => index::find(&app.gateway, &id).await?,
+            _ => None,
+        };
+        let Some((patient, _)) = found else {
+            let error = ApiError::new(ErrorCode::FhirNotFound, "there is no such correction");
+            return Err(audit_refusal(&app, &asked, (desk, &name), error).await);
+        };
+        let what = (id.clone(), patient, Operation::Revert);
+        run((&app, &asked, &posted), what, (&body.reason, body.dry_run)).await
+    };
+    finish_write(Box::pin(work).await)
+}
+
+async fn parse<T: DeserializeOwned>(
+    app: &Arc<App>,
+    asked: &RequestHead,
+    body: Body,
+) -> Result<(T, WriteBody), ApiError> {
+    asked.only(&[])?;
+    let posted = posted(app, asked, body).await?;
+    let parsed = T::deserialize(&posted.body).map_err(|error| {
+        // Other messages quote the value, which may be patient data (PHI-1).
+        let text = error.to_string();
+        let is_about_name = text.starts_with("missing field") || text.starts_with("unknown field");
+        ApiError::bad_request(if is_about_name { &text } else { "a field has the wrong type" })
+    })?;
+    Ok((parsed, posted))
+}
+
+/// The id of a new correction: the same for every request with one idempotency key.
+fn new_id(posted: &WriteBody) -> String {
+    let name = format!("{}\n{}", posted.origin.source, posted.origin.command_id);
+    MessageDigest::of(name.as_bytes()).to_hex()[..ID_DIGITS].to_owned()
+}
+
+fn selection(items: &[String], messages: &[String]) -> Result<Selection, ApiError> {
+    if items.is_empty() && messages.is_empty() {
+        return Err(ApiError::bad_request("items or messages is required"));
+    }
+    let invalid = || ApiError::bad_request("items: expected references such as Observation/4f1c");
+    let items = items.iter().map(|item| parse_reference(item).ok_or_else(invalid));
+    Ok(Selection { items: items.collect::<Result<_, _>>()?, messages: digests(messages)? })
+}
+
+fn digests(messages: &[String]) -> Result<BTreeSet<MessageDigest>, ApiError> {
+    let parse = |text: &String| {
+        let bytes = hex::decode(text).ok().and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
+        let invalid = || ApiError::bad_request("messages: expected SHA-256 in hexadecimal");
+        bytes.map(MessageDigest).ok_or_else(invalid)
+    };
+    messages.iter().map(parse).collect()
+}
+
+async fn run(
+    (app, asked, posted): (&App, &RequestHead, &WriteBody),
+    (id, patient, operation): (String, EntityId, Operation),
+    (reason, is_dry_run): (&str, bool),
+) -> WriteResult {
+    let reason = reason.trim().to_owned();
+    if reason.is_empty() || reason.chars().count() > REASON_CHARACTERS_MAX {
+        let expected = format!("reason: expected 1 to {REASON_CHARACTERS_MAX} characters");
+        return Err(ApiError::bad_request(expected));
+    }
+    let (kind, content) = (operation.kind().label().to_owned(), posted.origin.content);
+    let request = Request { id, content, patient, operation, reason, is_dry_run };
+    let (parts, is_repeat) = Box::pin(correct(&app.gateway, &asked.caller, &request)).await?;
+    let records = parts.iter().map(corrected_record).collect();
+    Ok((CorrectionResult { id: request.id, kind, dry_run: is_dry_run, records }, is_repeat))
+}
+
+fn corrected_record(part: &Applied) -> CorrectedRecord {
+    let references = |is_listed: fn(&CorrectedItem) -> bool| {
+        let items = part.correction.items.iter().filter(|item| is_listed(item));
+        items.map(|item| reference(&item.key)).collect()
+    };
+    CorrectedRecord {
+        patient: part.patient.key().to_owned(),
+        person: person_summary(&part.demographics),
+        removed: references(|item| item.change != ItemChange::Written),
+        added: references(|item| item.change == ItemChange::Written && item.previous_version == 0),
+        replaced: references(|one| one.change == ItemChange::Written && one.previous_version > 0),
+    }
+}
+
+pub(super) fn person_summary(person: &Demographics) -> PersonSummary {
+    let name = person.name.value.as_ref().map(|name| name.expose());
+    let identifiers = person.identifiers.iter();
+    PersonSummary {
+        name: name.map(|name| format!("{}, {}", name.family, name.given.join(" "))),
+        birth_date: person.birth_date.value.as_ref().map(|date| date.expose().clone()),
+        sex: person.sex.value.map(|sex| gender_code(sex).to_owned()),
+        identifiers: identifiers.map(|id| format!("{}|{}", id.system, id.value.expose())).collect(),
+    }
+}
+
+/// A record with the parts that are withheld from the caller; `None` if they may not read it.
+pub(super) async fn readable(
+    app: &App,
+    asked: &RequestHead,
+    patient: &EntityId,
+) -> Result<Option<(PatientState, Withheld)>, ApiError> {
+    let (runtime, asking) = (&app.gateway.runtime, asked.caller.asking());
+    let state = load::load::<Patient>(&*runtime.snapshot().await?, patient).await?.state;
+    if !runtime.may_read::<Patient>(asking, (patient, &state), "show") {
+        return Ok(None);
+    }
+    let labels = runtime.withheld_labels::<Patient>(asking, (patient, &state));
+    let withheld = Withheld::of(&state, &labels);
+    Ok(Some((state, withheld)))
+}
+
+/// The record of a name, for a listing of that record alone. The read access is audited.
+pub(super) async fn named_record(
+    app: &App,
+    asked: &RequestHead,
+    (name, operation): (&str, &str),
+) -> Result<(EntityId, (PatientState, Withheld)), ApiError> {
+    let patient = lookup::patient(app, asked, name, operation).await?;
+    let Some(record) = readable(app, asked, &patient).await? else {
+        let error = ApiError::new(ErrorCode::PatientUnknown, "there is no such patient");
+        return Err(audit_refusal(app, asked, (patient, operation), error).await);
+    };
+    audit(app, asked, patient.clone(), operation).await?;
+    Ok((patient, record))
+}
+
+/// `GET /api/v1/corrections?patient=&limit=&after=`.
+pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &asked)).await)
+}
+
+async fn list(app: &App, asked: &RequestHead) -> ApiResult<CorrectionList> {
+    asked.only(&["patient", "after", "limit"])?;
+    if let Some(name) = asked.parameter("patient") {
+        let (patient, record) = named_record(app, asked, (name, LIST)).await?;
+        let made = record.0.corrections.iter().filter(|one| one.kind != CorrectionKind::Revert);
+        let all = made.rev().map(|one| to_api(&patient, &record, one)).collect();
+        let name = |one: &api::Correction| one.id.clone();
+        let (corrections, next) = page_of(app, asked, all, name).await?;
+        return Ok(CorrectionList { corrections, next });
+    }
+    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
+    let after = open_page(app, asked).await?.map(Bytes::from);
+    admit(app, asked, app.gateway.facility("patients"), LIST).await?;
+    let (found, next) = index::page(&app.gateway, after, limit).await?;
+    let mut corrections = Vec::new();
+    for (id, patient) in found {
+        let Some(record) = readable(app, asked, &patient).await? else { continue };
+        let Some(one) = record.0.corrections.iter().find(|one| one.id == id) else { continue };
+        corrections.push(to_api(&patient, &record, one));
+        audit(app, asked, patient, LIST).await?;
+    }
+    Ok(CorrectionList { corrections, next: next_page(app, asked, next).await? })
+}
+
+fn to_api(
+    patient: &EntityId,
+    (state, withheld): &(PatientState, Withheld),
+    correction: &Correction,
+) -> api::Correction {
+    let attribution = |one: &Correction| Attribution {
+        by: one.by.as_str().to_owned(),
+        at: instant(one.at),
+        reason: withheld.is_empty().then(|| one.reason.expose().clone()),
+    };
+    let is_revert =
+        |one: &&Correction| one.id == correction.id && one.kind == CorrectionKind::Revert;
+    let own = patient.key().to_owned();
+    let other = correction.other.as_ref().map(|other| other.key().to_owned());
+    let (patient, target) = match other {
+        Some(source) if !correction.is_source => (source, Some(own)),
+        other => (own, other),
+    };
+    let keys = correction.items.iter().map(|item| &item.key);
+    api::Correction {
+        id: correction.id.clone(),
+        kind: correction.kind.label().to_owned(),
+        patient,
+        target,
+        items: keys.filter(|key| !withheld.hides(key)).map(reference).collect(),
+        made: attribution(correction),
+        reverted: state.corrections.iter().find(is_revert).map(attribution),
+    }
+}

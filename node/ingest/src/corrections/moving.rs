@@ -1,0 +1,105 @@
+//! Plans a move or a retraction of items.
+
+use std::collections::BTreeSet;
+
+use schema_fhir::render::encounter_id;
+use schema_types::ids::{EncounterId, EntityId};
+use schema_types::patient::ItemChange;
+
+use super::changes::{Changes, Plan};
+use super::record::Record;
+use super::selection::{select, shortened_reports};
+use super::transfer::Transfer;
+use super::{Selection, key, reference, refused};
+use crate::error::ApiError;
+use crate::gateway::Gateway;
+use crate::http::limits::JOINED_RECORDS_MAX;
+
+/// The record that has the selected items: the patient's own, or one that is merged into it.
+pub(super) async fn filing_record(
+    gateway: &Gateway,
+    patient: &EntityId,
+    selection: &Selection,
+) -> Result<EntityId, ApiError> {
+    let mut pending = vec![patient.clone()];
+    for _ in 0..JOINED_RECORDS_MAX {
+        let Some(entity) = pending.pop() else { break };
+        let has_items = match selection.items.first() {
+            Some(key) => {
+                let record = Record::load(gateway, &entity).await?;
+                pending.extend(record.state.links.keys().cloned());
+                record.item(gateway, key, None).await?.is_some()
+            }
+            None => {
+                let selected = (&entity, &selection.messages);
+                let record = Record::read(gateway, selected, &mut |_| {}).await?;
+                pending.extend(record.state.links.keys().cloned());
+                let mut messages = record.versions.values().flatten().filter_map(|one| one.message);
+                messages.any(|message| selection.messages.contains(&message))
+            }
+        };
+        if has_items {
+            return Ok(entity);
+        }
+    }
+    Ok(patient.clone())
+}
+
+/// Plans the removal of the selected items, and their addition to `target` if there is one.
+pub(super) async fn plan(
+    gateway: &Gateway,
+    (patient, selection): (&EntityId, &Selection),
+    target: Option<&EntityId>,
+) -> Result<Plan, ApiError> {
+    let source = Record::read(gateway, (patient, &selection.messages), &mut |_| {}).await?;
+    let items = select(gateway, &source, selection).await?;
+    let is_selected = |id: &&EncounterId| {
+        items.contains_key(&key("Encounter", &encounter_id(patient.key(), id.as_str())))
+    };
+    let encounters = source.state.encounters.keys().filter(is_selected).cloned().collect();
+    let mut changes = Changes { encounters, ..Changes::default() };
+    for report in shortened_reports(gateway, &source, &items).await? {
+        let labels = source.labels(&report.key);
+        changes.written.push((report, labels));
+    }
+    let mut received = None;
+    if let Some(target) = target {
+        let target = Record::load(gateway, target).await?;
+        let mut transfer = Transfer::new(&source, &target);
+        for (id, encounter) in &source.state.encounters {
+            if changes.encounters.contains(id) {
+                transfer.add_encounter(id, encounter.movements.clone(), false);
+            }
+        }
+        items.values().for_each(|item| transfer.add_item(item.clone(), &item.key.id));
+        let added = transfer.into_changes();
+        check_target(gateway, (&source, &target), &added).await?;
+        received = Some((target, added));
+    }
+    changes.removed = items.into_values().map(|item| (item, ItemChange::Removed)).collect();
+    let parts = [(source, changes)].into_iter().chain(received).collect();
+    Ok(Plan { parts, messages: BTreeSet::new() })
+}
+
+/// Rejects a target that is not in use, or whose own items would be overwritten.
+pub(super) async fn check_target(
+    gateway: &Gateway,
+    (source, target): (&Record, &Record),
+    added: &Changes,
+) -> Result<(), ApiError> {
+    if source.entity == target.entity {
+        return Err(refused("the target is the record that has the items"));
+    }
+    if target.state.merged_into.is_some() {
+        return Err(refused("the target is merged into another record: name that record"));
+    }
+    for (item, _) in &added.written {
+        if target.item(gateway, &item.key, None).await?.is_some() {
+            let name = reference(&item.key);
+            return Err(refused(format!(
+                "the target has its own {name}: retract the item instead"
+            )));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,184 @@
+//! Completes a selection with the items that belong to it: a report's results, a document's
+//! content and entries, and the provenance of what leaves the record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actors_patient::corrections::removed_by;
+use schema_types::clinical::ResourceKey;
+use schema_types::error_code::ErrorCode;
+use serde_json::Value;
+
+use super::record::{Item, Record, Version};
+use super::{Selection, check_size, parse_reference, reference, refused};
+use crate::error::ApiError;
+use crate::gateway::Gateway;
+
+/// Items by key.
+pub(super) type Items = BTreeMap<ResourceKey, Item>;
+
+/// The elements through which a resource refers to its own parts.
+const PARTS: [(&str, &[&str]); 5] = [
+    ("Composition", &["section"]),
+    ("DiagnosticReport", &["result", "media", "presentedForm"]),
+    ("DocumentReference", &["content"]),
+    ("Media", &["content"]),
+    ("Observation", &["hasMember"]),
+];
+/// The types that stand for a whole document in the `Provenance` of an imported file.
+const DOCUMENTS: [&str; 2] = ["Composition", "DocumentReference"];
+
+/// The resources that a value refers to, by reference or by attachment URL.
+pub(super) fn referenced(value: &Value, found: &mut BTreeSet<ResourceKey>) {
+    if let Value::Object(members) = value {
+        let texts = ["reference", "url"].into_iter().filter_map(|name| members.get(name)?.as_str());
+        found.extend(texts.filter_map(parse_reference));
+        members.values().for_each(|member| referenced(member, found));
+    } else if let Value::Array(items) = value {
+        items.iter().for_each(|item| referenced(item, found));
+    }
+}
+
+fn referenced_in(item: &Item, elements: &[&str]) -> BTreeSet<ResourceKey> {
+    let mut found = BTreeSet::new();
+    let values = elements.iter().filter_map(|name| item.body()?.get(name));
+    values.for_each(|value| referenced(value, &mut found));
+    found.retain(|key| key.resource_type != "Patient");
+    found
+}
+
+/// The selected items of a record, with everything that belongs to them.
+pub(super) async fn select(
+    gateway: &Gateway,
+    record: &Record,
+    selection: &Selection,
+) -> Result<Items, ApiError> {
+    if selection.items.iter().any(|key| key.resource_type == "Patient") {
+        return Err(refused("a Patient resource cannot be moved or retracted: split the record"));
+    }
+    let mut items = Items::new();
+    let selected = selection.items.iter().cloned().chain(created_by(record, selection)?);
+    add_with_parts(gateway, record, &mut items, selected.collect()).await?;
+    if let Some(missing) = selection.items.iter().find(|key| !items.contains_key(key)) {
+        return Err(not_in_record(record, missing));
+    }
+    if items.is_empty() {
+        return Err(refused("the record no longer has any item of these messages"));
+    }
+    let provenances = record.items_of_type(gateway, "Provenance").await?;
+    let entries = document_entries(&items, &provenances);
+    add_with_parts(gateway, record, &mut items, entries).await?;
+    let specimens = unshared(&items, &record.items_of_type(gateway, "DiagnosticReport").await?);
+    add_with_parts(gateway, record, &mut items, specimens).await?;
+    for provenance in provenances {
+        let targets = referenced_in(&provenance, &["target"]);
+        let remains = |key: &ResourceKey| {
+            let stored = record.state.resources.get(key);
+            stored.is_some_and(|meta| !meta.deleted) && !items.contains_key(key)
+        };
+        if targets.iter().any(|key| items.contains_key(key)) && !targets.iter().any(remains) {
+            items.insert(provenance.key.clone(), provenance);
+        }
+    }
+    check_size(items.len())?;
+    Ok(items)
+}
+
+/// The items that the selected messages created. An encounter of an HL7 v2 message is not one of
+/// them: a misfiled result names the encounter of the patient under whom it was filed.
+fn created_by(record: &Record, selection: &Selection) -> Result<Vec<ResourceKey>, ApiError> {
+    let (mut keys, mut unknown) = (Vec::new(), selection.messages.clone());
+    for (key, versions) in &record.versions {
+        let Some(Version { message: Some(message), .. }) = versions.first() else { continue };
+        let is_item = !matches!(key.resource_type.as_str(), "Patient" | "Encounter");
+        if is_item && selection.messages.contains(message) {
+            unknown.remove(message);
+            keys.push(key.clone());
+        }
+    }
+    let Some(message) = unknown.first() else { return Ok(keys) };
+    let reason = format!("message {} created no item in this record", message.to_hex());
+    Err(ApiError::new(ErrorCode::FhirNotFound, reason))
+}
+
+/// The error for an item that a record does not have, or that the caller may not know of.
+pub(super) fn not_in_record(record: &Record, key: &ResourceKey) -> ApiError {
+    let name = reference(key);
+    match removed_by(&record.state.corrections, (&key.resource_type, &key.id)) {
+        Some(correction) => refused(format!("correction {} has removed {name}", correction.id)),
+        None => ApiError::new(ErrorCode::FhirNotFound, format!("{name} is not in this record")),
+    }
+}
+
+/// Adds those of the keys that the record has, and recursively their parts.
+async fn add_with_parts(
+    gateway: &Gateway,
+    record: &Record,
+    items: &mut Items,
+    mut pending: Vec<ResourceKey>,
+) -> Result<(), ApiError> {
+    while let Some(key) = pending.pop() {
+        if items.contains_key(&key) {
+            continue;
+        }
+        let Some(item) = record.item(gateway, &key, None).await? else { continue };
+        if let Some((_, elements)) = PARTS.iter().find(|(of, _)| *of == key.resource_type) {
+            pending.extend(referenced_in(&item, elements));
+        }
+        items.insert(key, item);
+        check_size(items.len())?;
+    }
+    Ok(())
+}
+
+/// The entries that were derived from the selected documents and from no other file.
+fn document_entries(items: &Items, provenances: &[Item]) -> Vec<ResourceKey> {
+    let is_selected_document = |key: &ResourceKey| {
+        DOCUMENTS.contains(&key.resource_type.as_str()) && items.contains_key(key)
+    };
+    let (mut derived, mut confirmed) = (BTreeSet::new(), BTreeSet::new());
+    for provenance in provenances {
+        let targets = referenced_in(provenance, &["target"]);
+        match targets.iter().any(is_selected_document) {
+            true => derived.extend(targets),
+            false => confirmed.extend(targets),
+        }
+    }
+    derived.difference(&confirmed).cloned().collect()
+}
+
+/// The specimens of the selected reports that no remaining report refers to.
+fn unshared(items: &Items, reports: &[Item]) -> Vec<ResourceKey> {
+    let specimens = |is_selected: bool| -> BTreeSet<ResourceKey> {
+        let reports = reports.iter().filter(|one| items.contains_key(&one.key) == is_selected);
+        reports.flat_map(|report| referenced_in(report, &["specimen"])).collect()
+    };
+    specimens(true).difference(&specimens(false)).cloned().collect()
+}
+
+/// The reports that remain in the record and list a selected result, without those results.
+pub(super) async fn shortened_reports(
+    gateway: &Gateway,
+    record: &Record,
+    items: &Items,
+) -> Result<Vec<Item>, ApiError> {
+    let leaves = |result: &Value| {
+        let key = result.get("reference").and_then(Value::as_str).and_then(parse_reference);
+        key.is_some_and(|key| items.contains_key(&key))
+    };
+    let mut reports = record.items_of_type(gateway, "DiagnosticReport").await?;
+    reports.retain(|report| {
+        let results = referenced_in(report, &["result"]);
+        !items.contains_key(&report.key) && results.iter().any(|key| items.contains_key(key))
+    });
+    for report in &mut reports {
+        report.edit(|body| {
+            let Some(members) = body.as_object_mut() else { return };
+            let Some(Value::Array(results)) = members.get_mut("result") else { return };
+            results.retain(|result| !leaves(result));
+            if results.is_empty() {
+                members.shift_remove("result");
+            }
+        });
+    }
+    Ok(reports)
+}

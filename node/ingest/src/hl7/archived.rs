@@ -1,0 +1,57 @@
+//! Reads the patient identification of an archived message again.
+
+use actors_runtime::{SubmitError, blob};
+use schema_hl7::{MessageContent, PatientIdentity};
+use schema_types::ids::MessageDigest;
+use schema_types::patient::DemographicsPatch;
+use schema_types::time::Timestamp;
+
+use super::read::ReadableMessage;
+use crate::gateway::Gateway;
+
+/// The person that a message is about.
+pub(crate) struct ArchivedPerson {
+    /// The key that a new record for this person gets.
+    pub(crate) key: String,
+    pub(crate) patch: DemographicsPatch,
+    pub(crate) stated_at: Timestamp,
+    /// Whether the message merges records or changes an identifier.
+    pub(crate) is_merge: bool,
+}
+
+/// `None` unless the archive has the message and it is an HL7 v2 message about one person.
+///
+/// # Errors
+/// The store cannot be read.
+pub(crate) async fn archived_person(
+    gateway: &Gateway,
+    digest: MessageDigest,
+) -> Result<Option<ArchivedPerson>, SubmitError> {
+    // Loaded first, so that a failure to load it is not mistaken for an unreadable message.
+    let knowledge = gateway.registry.current(gateway).await?;
+    let snapshot = gateway.runtime.snapshot().await?;
+    let Some(raw) = blob::read_archive(&*snapshot, digest).await? else { return Ok(None) };
+    let Ok(reading) = ReadableMessage::of(gateway, &raw, None).await else { return Ok(None) };
+    let Ok(decoded) = reading.decode(gateway, digest, gateway.runtime.now()) else {
+        return Ok(None);
+    };
+    let is_merge = matches!(decoded.payload, MessageContent::Merge { .. });
+    let mut people: Vec<PatientIdentity> = match decoded.payload {
+        MessageContent::Adt(all) => all.into_iter().map(|adt| adt.patient).collect(),
+        MessageContent::Observations(all) => all.into_iter().map(|one| one.patient).collect(),
+        MessageContent::Merge { merges, .. } => {
+            merges.into_iter().map(|merge| merge.survivor).collect()
+        }
+        MessageContent::Unlink { .. } | MessageContent::Archived | MessageContent::Nothing => {
+            Vec::new()
+        }
+    };
+    people.dedup_by(|one, other| one.key == other.key);
+    let Ok([person]) = <[PatientIdentity; 1]>::try_from(people) else { return Ok(None) };
+    let PatientIdentity { key, mut patch, stated_at, .. } = person;
+    for identifier in &mut patch.identifiers {
+        let facility = &reading.header.sending_facility;
+        identifier.system = knowledge.authorities.kept_system(&identifier.system, facility);
+    }
+    Ok(Some(ArchivedPerson { key: key.into_exposed(), patch, stated_at, is_merge }))
+}
