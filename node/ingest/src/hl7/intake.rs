@@ -18,6 +18,7 @@ use bytes::Bytes;
 use schema_hl7::time::SourceZone;
 use schema_hl7::{DecodedMessage, Header, Hl7Error, MessagePosition};
 use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest};
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
