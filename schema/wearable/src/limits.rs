@@ -38,3 +38,7 @@ pub(crate) const SAMPLE_MEMORY_BYTES: usize = 112;
 pub(crate) const POINT_MEMORY_BYTES: usize = 1_536;
 /// Estimated bytes of an attribute of an export; an element counts as two.
 pub(crate) const ELEMENT_MEMORY_BYTES: usize = 96;
+/// Estimated bytes of a measurement of a device message as an Observation.
+pub(crate) const MEASUREMENT_MEMORY_BYTES: usize = 2_048;
+/// Bytes of the name of a device or patient in a message; every reading has a copy.
+pub(crate) const NAME_BYTES_MAX: usize = 512;

@@ -8,9 +8,11 @@ mod measurement;
 mod names;
 mod readings;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
+use schema_budget::{Budget, OverBudget};
 use schema_drafts::{Draft, DraftName, LeftOut, Part, Reading, Refusal, identifier, link};
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
@@ -20,7 +22,7 @@ use serde_json::{Value, json};
 use self::readings::{Header, Readings};
 use crate::json::Values;
 use crate::left::{Left, Problem};
-use crate::limits::{BATCH_OBSERVATIONS_MAX, PART_DRAFTS_MAX};
+use crate::limits::{BATCH_OBSERVATIONS_MAX, MEASUREMENT_MEMORY_BYTES, PART_DRAFTS_MAX};
 use crate::person::user_system;
 use crate::text::decoded;
 
@@ -88,10 +90,18 @@ pub fn batches(payload: &[u8], device: Option<&str>) -> Result<Vec<DeviceMessage
 fn of_text(text: &str, device: Option<&str>) -> Result<Vec<DeviceMessage>, Problem> {
     let outer = Header { device: device.map(str::to_owned), ..Header::default() };
     let mut readings = Readings::default();
+    let (mut budget, mut charged) = (Budget::for_input(text.len()), 0);
     for (_, value, _) in Values::new(text) {
         match value {
             Ok(value) => readings.add_message(&value, &outer),
             Err(problem) => readings.problems.push(problem),
+        }
+        let values = readings.found[charged..].iter().map(|(_, values)| values.len());
+        let cost = values.sum::<usize>().max(1) * MEASUREMENT_MEMORY_BYTES;
+        charged = readings.found.len();
+        if budget.charge(cost).is_err() {
+            let (code, reason) = (ErrorCode::FileTooLarge, OverBudget::REASON.to_owned());
+            return Err(Problem { code, place: String::new(), reason });
         }
     }
     let Readings { found, mut problems } = readings;
@@ -192,29 +202,44 @@ fn unwrapped<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Optio
 /// The batches of the messages of a file with their places; exact repeats come once.
 #[must_use]
 pub fn messages(bytes: &[u8]) -> Vec<RecordedMessage> {
-    let text = decoded(bytes);
-    let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
-    for (place, value, text) in Values::new(&text) {
-        let (own, content, device) = match &value {
-            Ok(value) => unwrapped(value, text),
-            Err(_) => (text.to_owned(), None, None),
-        };
-        // The same payload under the topics of two devices is two messages.
-        if !seen.insert((device.map(str::to_owned), content.clone(), own.clone())) {
-            continue;
-        }
-        let read = of_text(content.as_deref().unwrap_or(&own), device);
-        let batches = match value.and(read) {
-            Ok(batches) => batches.into_iter().map(Ok).collect(),
-            Err(problem) => vec![Err(problem.within(&place))],
-        };
-        let mut own = own.into_bytes();
-        for message in batches {
-            let text = Phi::new(std::mem::take(&mut own));
-            found.push(RecordedMessage { place: place.clone(), text, message });
-        }
+    MessageFile::new(bytes).messages().collect()
+}
+
+/// A file of messages that are parsed one at a time.
+pub struct MessageFile<'a>(Cow<'a, str>);
+
+impl<'a> MessageFile<'a> {
+    /// Decodes the text of the file.
+    #[must_use]
+    pub fn new(bytes: &'a [u8]) -> Self {
+        Self(decoded(bytes))
     }
-    found
+
+    /// The same as [`messages`].
+    pub fn messages(&self) -> Box<dyn Iterator<Item = RecordedMessage> + Send + '_> {
+        let mut seen = BTreeSet::new();
+        Box::new(Values::new(&self.0).flat_map(move |(place, value, text)| {
+            let (own, content, device) = match &value {
+                Ok(value) => unwrapped(value, text),
+                Err(_) => (text.to_owned(), None, None),
+            };
+            // The same payload under the topics of two devices is two messages.
+            if !seen.insert((device.map(str::to_owned), content.clone(), own.clone())) {
+                return Vec::new();
+            }
+            let read = of_text(content.as_deref().unwrap_or(&own), device);
+            let batches = match value.and(read) {
+                Ok(batches) => batches.into_iter().map(Ok).collect(),
+                Err(problem) => vec![Err(problem.within(&place))],
+            };
+            let mut own = own.into_bytes();
+            let recorded = |message| {
+                let text = Phi::new(std::mem::take(&mut own));
+                RecordedMessage { place: place.clone(), text, message }
+            };
+            batches.into_iter().map(recorded).collect()
+        }))
+    }
 }
 
 /// The messages of a file as parts, one for each device, or several.

@@ -8,7 +8,7 @@ use schema_drafts::LeftOut;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
 use schema_types::phi::Phi;
-use schema_wearable::messages::{DeviceMessage, RecordedMessage, messages};
+use schema_wearable::messages::{DeviceMessage, MessageFile, RecordedMessage};
 
 use super::{Delay, Received, TakenMessage, take_batch};
 use crate::error::ApiError;
@@ -19,6 +19,11 @@ use crate::gateway::{Caller, Gateway};
 const DEVICES_AT_ONCE: usize = 32;
 /// How often a message is tried again while its device has no room.
 const TRIES_MAX: u32 = 10;
+/// Observations that are parsed before they are stored: they bound the memory of a long file.
+const WINDOW_OBSERVATIONS: usize = 2_000;
+
+/// Parsed batches by device, each with its place and the bytes of its message.
+type Window = BTreeMap<String, Vec<(String, (Bytes, MessageDigest), DeviceMessage)>>;
 
 /// Takes the messages of a file: those of a device one after the other. Nothing is kept here of
 /// what is left out.
@@ -30,9 +35,14 @@ pub(crate) async fn take_file(
     caller: &Caller,
     file: &ForeignFile,
 ) -> Result<TakenFile, ApiError> {
-    let (mut taken, mut devices) = (TakenFile::default(), BTreeMap::<String, Vec<_>>::new());
-    let mut digest = MessageDigest::default();
-    for RecordedMessage { place, text, message } in messages(&file.bytes) {
+    let (mut taken, mut devices) = (TakenFile::default(), Window::new());
+    let (mut digest, mut observations) = (MessageDigest::default(), 0);
+    let recorded = MessageFile::new(&file.bytes);
+    for RecordedMessage { place, text, message } in recorded.messages() {
+        if observations >= WINDOW_OBSERVATIONS {
+            take_window(gateway, caller, file, (std::mem::take(&mut devices), &mut taken)).await?;
+            observations = 0;
+        }
         match message {
             Ok(message) => {
                 let left = message.left.iter().cloned().map(|mut left| {
@@ -44,12 +54,31 @@ pub(crate) async fn take_file(
                 if message.part == 0 {
                     digest = MessageDigest::of(&raw);
                 }
+                observations += message.observations.len();
                 let batches = devices.entry(message.device.clone()).or_default();
                 batches.push((place, (raw, digest), message));
             }
             Err(left) => taken.left.push(left),
         }
     }
+    take_window(gateway, caller, file, (devices, &mut taken)).await?;
+    match taken.left.first() {
+        Some(left) if taken.resources.is_empty() => {
+            Err(schema_fhir::FhirError::new(left.code, &left.place, left.reason.clone()).into())
+        }
+        None if taken.resources.is_empty() => {
+            Err(ApiError::new(ErrorCode::FileMissing, "there is no message of a device"))
+        }
+        Some(_) | None => Ok(taken),
+    }
+}
+
+async fn take_window(
+    gateway: &Gateway,
+    caller: &Caller,
+    file: &ForeignFile,
+    (devices, taken): (Window, &mut TakenFile),
+) -> Result<(), ApiError> {
     let work = devices.into_values().map(|messages| async move {
         let mut done = Vec::new();
         for (place, raw, message) in messages {
@@ -70,16 +99,7 @@ pub(crate) async fn take_file(
             }
         }
     }
-    drop(work);
-    match taken.left.first() {
-        Some(left) if taken.resources.is_empty() => {
-            Err(schema_fhir::FhirError::new(left.code, &left.place, left.reason.clone()).into())
-        }
-        None if taken.resources.is_empty() => {
-            Err(ApiError::new(ErrorCode::FileMissing, "there is no message of a device"))
-        }
-        Some(_) | None => Ok(taken),
-    }
+    Ok(())
 }
 
 /// Waits while the device has no room: a file was measured over a longer time than it takes.

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::{measurement, names};
 use crate::left::Problem;
-use crate::limits::{MEASUREMENTS_MAX, READING_DEPTH_MAX};
+use crate::limits::{MEASUREMENTS_MAX, NAME_BYTES_MAX, READING_DEPTH_MAX};
 
 /// The members that describe a reading.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +29,10 @@ pub(super) struct Readings {
 }
 
 impl Header {
+    fn has_long_name(&self) -> bool {
+        self.device.iter().chain(&self.patient).any(|name| name.len() > NAME_BYTES_MAX)
+    }
+
     /// The header of an object, with the values of `self` where it specifies none. The `id` of a
     /// nested object is its own and not the device's.
     fn within(&self, members: &Map<String, Value>, depth: usize) -> Result<Self, Problem> {
@@ -80,6 +84,10 @@ impl Readings {
             return self.problems.push(Problem::kind(place, "is no message of a device"));
         };
         let header = match outer.within(members, depth) {
+            Ok(header) if header.has_long_name() => {
+                let reason = format!("a device or patient name has at most {NAME_BYTES_MAX} bytes");
+                return self.problems.push(Problem::value("", reason));
+            }
             Ok(header) => header,
             Err(problem) => return self.problems.push(problem),
         };
