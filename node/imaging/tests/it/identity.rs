@@ -213,3 +213,24 @@ async fn the_archive_follows_a_moved_and_a_retracted_imaging_study() {
     let found = world.archive.instances(&doctor(), &[study("1.2.3")]).await.unwrap();
     assert_eq!(world.archive.retrieve(&found[0]).await.unwrap().expose(), &file);
 }
+
+#[tokio::test]
+async fn a_study_without_an_issuer_never_joins_a_stranger_with_its_number() {
+    const STRANGER: &str = "PID|1||4711^^^NORTH^MR||Wren^Otto||19990101|M";
+    let world = World::new().await;
+    world.store(image("1.2.3.1.1", &[])).await;
+    adt(&world, ("A28", 1), STRANGER).await;
+    world.store(image("1.2.3.1.2", &[])).await;
+    world.archive.settle().await;
+    assert_eq!(world.fhir("ImagingStudy?patient.family=Canary").await[0]["numberOfInstances"], 2);
+    assert!(studies(&world, &[(tags::PATIENT_ID, "4711"), NORTH]).await.is_empty());
+    assert_eq!(retrieved(&world).await, image("1.2.3.1.1", &[]));
+
+    let world = World::new().await;
+    adt(&world, ("A28", 1), STRANGER).await;
+    // It is either quarantined or filed under a record of its own.
+    let is_stored = world.try_to_store(image("1.2.3.1.1", &[])).await.is_ok();
+    assert_eq!(world.quarantined().await.len(), usize::from(!is_stored));
+    assert_eq!(world.fhir("Patient?family=Wren").await.len(), 1);
+    assert!(world.fhir("ImagingStudy?patient.family=Wren").await.is_empty());
+}

@@ -119,3 +119,33 @@ fn a_moved_study_is_erased_with_its_new_patient_only_key_1() {
     assert_eq!([retrieve(&node, 3), retrieve(&node, 4)], [None, None]);
     assert!(get(&node, "/dicom-web/studies?PatientID=P2").1.contains("\"1.1\""));
 }
+
+#[test]
+fn a_study_is_moved_retracted_and_reverted_with_its_images() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Served::start(folder.path());
+    store(&node, 1);
+    store(&node, 2);
+    let (_, body) = get(&node, "/fhir/ImagingStudy?identifier=urn:oid:1.1");
+    let found: Value = serde_json::from_str(&body).unwrap();
+    let study = format!("ImagingStudy/{}", found["entry"][0]["resource"]["id"].as_str().unwrap());
+    let correct = |arguments: &[&str]| {
+        let common = ["--reason", "Misfiled", "--purpose", "TREAT", "--to", &node.http];
+        done(&[&["correction"], arguments, &common].concat())["id"].as_str().unwrap().to_owned()
+    };
+    let listed = |patient: &str| {
+        get(&node, &format!("/dicom-web/studies?PatientID={patient}")).1.contains("\"1.1\"")
+    };
+    let original = retrieve(&node, 1).unwrap();
+
+    let moved = correct(&["move", &study, "--patient", "P1", "--target", "P2"]);
+    assert_eq!((listed("P1"), listed("P2")), (false, true));
+    assert!(retrieve(&node, 1).unwrap().contains("Plover2"));
+    correct(&["revert", &moved]);
+    assert_eq!((listed("P1"), listed("P2")), (true, false));
+
+    let retracted = correct(&["retract", &study, "--patient", "P1"]);
+    assert_eq!((listed("P1"), retrieve(&node, 1)), (false, None));
+    correct(&["revert", &retracted]);
+    assert_eq!((listed("P1"), retrieve(&node, 1)), (true, Some(original)));
+}
