@@ -23,7 +23,7 @@ mod document;
 pub(crate) mod everything;
 pub(crate) mod exchange;
 mod foreign_resources;
-mod found;
+pub(crate) mod found;
 mod graphql;
 mod history;
 pub(crate) mod identified;

@@ -86,7 +86,7 @@ pub(super) fn is_person_name(resource_type: &str, code: &str) -> bool {
 }
 
 /// The rows of a resource that an entity keeps.
-pub(super) fn rows(owner: &EntityId, resource: &Value) -> BTreeSet<Bytes> {
+pub(crate) fn rows(owner: &EntityId, resource: &Value) -> BTreeSet<Bytes> {
     let indexed = indexed(resource);
     entries(owner, &indexed).iter().map(|found| found_row(owner, found)).collect()
 }

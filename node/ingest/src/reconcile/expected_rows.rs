@@ -9,14 +9,17 @@ use actors_store::{Mutation, Snapshot};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use schema_types::clinical::{Observation, ResourceKey};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use schema_wire::journal::StoredBody;
 
 use super::Kind;
-use crate::fhir::index;
 use crate::fhir::older::search_index_rows;
+use crate::fhir::{found, index};
+use crate::gateway::Gateway;
 use crate::limits::RECONCILE_ROWS_AT_ONCE;
+use crate::resources;
 
 const OBSERVATION: &str = "Observation";
 
@@ -28,7 +31,7 @@ pub(super) enum Subject<'a> {
     /// row.
     Observation(&'a EntityId, &'a Observation, (Timestamp, u64)),
     /// The demographics of a patient.
-    Person(&'a EntityId),
+    Person(&'a Gateway, &'a EntityId),
     /// A row of the search index, which must belong to a resource.
     Row(&'a Bytes, &'a SearchRow),
 }
@@ -75,7 +78,7 @@ impl Subject<'_> {
         match self {
             Self::Resource(_, key) => &key.resource_type,
             Self::Observation(..) => OBSERVATION,
-            Self::Person(_) => "Patient",
+            Self::Person(..) => "Patient",
             Self::Row(..) => "rows without a resource",
         }
     }
@@ -87,10 +90,8 @@ impl Subject<'_> {
             Self::Observation(owner, one, row) => {
                 observation(snapshot, (owner, one), row, &mut outcome).await?;
             }
-            Self::Person(patient) => {
-                let state = load::load::<Patient>(snapshot, patient).await?.state;
-                let rows = people::rows(&state.demographics);
-                let keys = rows.iter().map(|row| found_row(patient, row)).collect();
+            Self::Person(gateway, patient) => {
+                let keys = Box::pin(person_rows(gateway, snapshot, patient)).await?;
                 outcome.expect(snapshot, keys).await?;
             }
             Self::Row(key, row) => {
@@ -116,19 +117,44 @@ pub(super) async fn owning_type(
         return Ok(Some("Patient".to_owned()));
     }
     for resource_type in types {
-        let exists = if resource_type == OBSERVATION {
-            // Deleting an observation that arrived as an event leaves its code row behind.
-            snapshot.get(&scan::resource_key(&row.owner, OBSERVATION, &row.id)).await?.is_some()
-        } else {
-            let latest =
-                query::resource(snapshot, &row.owner, resource_type, &row.id, None).await?;
-            latest.is_some_and(|latest| !latest.meta.deleted)
-        };
+        let is_observation = resource_type == OBSERVATION;
+        let pointer = scan::resource_key(&row.owner, resource_type, &row.id);
+        // Deleting an observation that arrived as an event leaves its code row behind.
+        let exists = is_observation && snapshot.get(&pointer).await?.is_some()
+            || query::resource(snapshot, &row.owner, resource_type, &row.id, None)
+                .await?
+                .is_some_and(|latest| is_observation || !latest.meta.deleted);
         if exists {
             return Ok(Some(resource_type.clone()));
         }
     }
     Ok(None)
+}
+
+/// The rows of a patient. The Patient resource and the demographics both write and clear them, so
+/// only those that the patient as currently shown needs are certain to exist.
+async fn person_rows(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    patient: &EntityId,
+) -> Result<Vec<Bytes>, SubmitError> {
+    let state = load::load::<Patient>(snapshot, patient).await?.state;
+    let rows = people::rows(&state.demographics);
+    let mut keys: Vec<Bytes> = rows.iter().map(|row| found_row(patient, row)).collect();
+    let id = patient.key();
+    let Some(stored) = query::resource(snapshot, patient, "Patient", id, None).await? else {
+        return Ok(keys);
+    };
+    keys.extend(search_index_rows(patient, &stored)?);
+    let gateway = gateway.of_tenant(patient.tenant());
+    let shown = resources::current(&gateway, snapshot, patient, ("Patient", id)).await;
+    let shown = shown.map_err(|error| match error.code == ErrorCode::DataDamaged {
+        true => SubmitError::Damaged { place: "Patient resource".to_owned() },
+        false => SubmitError::Overloaded { what: "reading a patient", retry_after_ms: 0 },
+    })?;
+    let mut needed = shown.map(|shown| found::rows(patient, &shown)).unwrap_or_default();
+    keys.retain(|key| needed.remove(key));
+    Ok(keys)
 }
 
 async fn resource(
@@ -140,10 +166,15 @@ async fn resource(
     let Some(latest) = query::resource(snapshot, owner, resource_type, id, None).await? else {
         return Ok(());
     };
+    if latest.meta.deleted {
+        return Ok(());
+    }
     let mut keys = vec![scan::resource_key(owner, resource_type, id)];
     if matches!(latest.body, StoredBody::Json(_)) {
         keys.extend(key_of(&scan::version_row(owner, &latest.meta)));
-        keys.extend(search_index_rows(owner, &latest)?);
+        if resource_type != "Patient" {
+            keys.extend(search_index_rows(owner, &latest)?);
+        }
         let listed = index::owner(snapshot, owner.tenant(), resource_type, id).await?;
         let kind = match listed.filter(|listed| listed.by_fhir).map(|listed| listed.entity) {
             None => Some(Kind::Missing),

@@ -151,7 +151,7 @@ impl Scan<'_> {
             }
             self.pause().await?;
         }
-        self.check(patient, Subject::Person(patient)).await
+        self.check(patient, Subject::Person(self.gateway, patient)).await
     }
 
     async fn journal<E: Entity>(

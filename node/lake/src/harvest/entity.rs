@@ -50,7 +50,8 @@ impl Stale {
                     self.encounters.insert(meta.key.id.clone());
                 }
             }
-            PatientEvent::CorrectionRecorded { correction, .. } => {
+            PatientEvent::CorrectionRecorded { correction, identity } => {
+                self.is_person |= identity.is_some();
                 self.stays.extend(correction.encounters.iter().map(|id| id.as_str().to_owned()));
             }
             PatientEvent::AlertRaised { alert } => {

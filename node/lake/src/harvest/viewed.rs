@@ -56,6 +56,8 @@ impl Touched {
             event
         {
             self.0.insert(key("Patient", patient.key()), (order, Day::of(*at)));
+        } else if let PatientEvent::CorrectionRecorded { correction, identity: Some(_) } = event {
+            self.0.insert(key("Patient", patient.key()), (order, Day::of(correction.at)));
         }
     }
 }
