@@ -281,7 +281,10 @@ impl Naming<'_> {
 
     /// The resource that a conditional reference selects, if it selects exactly one.
     fn selected(&self, condition: &Condition) -> Option<&str> {
-        self.results.only(condition, "").ok().flatten()
+        let is_created = self.results.created.contains_key(condition);
+        let selected = self.results.only(condition, "").ok().flatten();
+        selected
+            .filter(|_| is_created || !super::whom::names_placeholder((condition.0, &condition.1)))
     }
 
     /// Rewrites the references in resources and the placeholders in searches.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use actors_matching::identity::PatientIdentifier;
 use actors_patient::command::WriteMode;
 use actors_patient::matching::Intent;
 use actors_store::Snapshot;
@@ -11,6 +12,7 @@ use schema_fhir::bundle::BundleEntry;
 use schema_fhir::{FhirError, Resource};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
+use schema_types::patient::Identifier;
 
 use super::exchange::Exchange;
 use crate::error::ApiError;
@@ -149,6 +151,17 @@ pub(super) async fn check_condition(
         Some(conflict) => Err(mismatch("Patient", conflict.reason())),
         None => Ok(()),
     }
+}
+
+/// Whether a condition selects a patient by nothing but placeholders, such as the SSN 999-99-9999.
+pub(super) fn names_placeholder((resource_type, condition): (&str, &str)) -> bool {
+    let is_placeholder = |(name, token): &(String, String)| {
+        let (system, value) = token.split_once('|').unwrap_or(("", token));
+        let (system, value) = (system.to_owned(), value.to_owned().into());
+        let identifier = Identifier { system, value, type_code: String::new() };
+        name == "identifier" && PatientIdentifier::new(&identifier, String::new()).is_placeholder()
+    };
+    resource_type == "Patient" && pairs(condition).is_ok_and(|all| all.iter().all(is_placeholder))
 }
 
 fn mismatch(place: &str, reason: &str) -> ApiError {

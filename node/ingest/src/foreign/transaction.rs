@@ -172,6 +172,8 @@ async fn name<'a>(
         let Identifier { system, value, .. } = &described.identifiers[found.primary];
         // Concurrent files about one new patient agree on the id, and meet in the actor's check.
         let (patient, change) = match found.is_known {
+            // If the merge was a mistake, an unmerge must return the file to this patient.
+            true if found.differs_from_survivor => (found.patient, Change::None),
             true => (found.survivor, Change::None),
             false => {
                 let id = derived_id(&[b"Patient", system.as_bytes(), value.expose().as_bytes()]);
@@ -179,7 +181,7 @@ async fn name<'a>(
             }
         };
         let named = there(patient.key().to_owned());
-        let subject = (!found.differs_from_survivor).then_some((patient, described.patch));
+        let subject = (!found.describes_merged_record).then_some((patient, described.patch));
         let person = Some(DraftPerson { subject, foreign_numbers: found.foreign_numbers });
         return Ok(NamedDraft { person, change, ..named });
     }

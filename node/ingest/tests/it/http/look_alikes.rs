@@ -9,6 +9,7 @@ use formats::{Described, OID, hl7_header, hl7_number, hl7_weight};
 use node_env::fake::SeededRng;
 use node_ingest::gateway::Caller;
 use node_ingest::hl7::{self, Disposition};
+use schema_types::ids::MessageDigest;
 use serde_json::{Value, json};
 
 use super::world::{Node, TREATS};
@@ -230,7 +231,15 @@ impl History {
         let (header, number) = (hl7_header("ORU^R01", fact), hl7_number(wrong));
         let message = format!("{header}PID|1||{number}\r{}", hl7_weight(fact));
         assert_eq!(self.hl7(&message).await, Outcome::Acknowledged);
-        // CORRECTION
+        let correction = json!({
+            "patient": self.record_of(wrong).await,
+            "target": self.record_of(described.mrn).await,
+            "messages": [MessageDigest::of(message.as_bytes()).to_hex()],
+            "reason": "wrong label on the specimen",
+        });
+        let moved = self.node.post("/api/v1/corrections/move", &correction).await;
+        assert!(moved.status.is_success(), "{}", moved.text);
+        // A resend does not put it back.
         self.hl7(&message).await;
         let input = Input { fact, person, format: Format::Result, described, is_sound: true };
         self.sent.push((input, Outcome::Acknowledged));

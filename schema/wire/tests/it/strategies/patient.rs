@@ -65,7 +65,7 @@ impl Tape {
         Stated { value: self.option(read), stated_at: self.time() }
     }
 
-    fn details(&mut self) -> schema_types::patient::IdentityDetails {
+    fn identity_details(&mut self) -> schema_types::patient::IdentityDetails {
         schema_types::patient::IdentityDetails {
             other_names: self.list(Self::name),
             other_birth_dates: self.list(Self::phi),
@@ -83,7 +83,7 @@ impl Tape {
             address: self.update(Self::phi),
             phone: self.update(Self::phi),
             deceased_at: self.update(Self::time),
-            details: self.details(),
+            details: self.identity_details(),
         }
     }
 
@@ -96,7 +96,7 @@ impl Tape {
             address: self.stated(Self::phi),
             phone: self.stated(Self::phi),
             deceased_at: self.stated(Self::time),
-            details: self.details(),
+            details: self.identity_details(),
         }
     }
 

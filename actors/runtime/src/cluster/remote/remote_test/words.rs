@@ -214,9 +214,10 @@ impl Seed {
         ResourceFacts { digest, date, codes, categories, status }
     }
 
-    pub(super) fn modes(&self) -> [WriteMode; 3] {
-        let modes = [WriteMode::Create, WriteMode::Update, WriteMode::Delete];
-        assert_covers!(modes, WriteMode::Create, WriteMode::Update, WriteMode::Delete);
+    pub(super) fn modes(&self) -> [WriteMode; 4] {
+        use WriteMode::{Create, Delete, Transfer, Update};
+        let modes = [Create, Update, Delete, Transfer { version: self.number, is_deleted: false }];
+        assert_covers!(modes, Create, Update, Delete, Transfer { .. });
         modes
     }
 
