@@ -63,7 +63,9 @@ fn values(column: &ArrayRef) -> Result<Vec<Value>, ArrowError> {
         Holds::Text | Holds::Time | Holds::Date => {
             let options = FormatOptions::default();
             let shown = ArrayFormatter::try_new(column, &options)?;
-            let value = |at: usize| match column.is_null(at) {
+            // A column of the type NULL has no validity bitmap.
+            let nulls = column.logical_nulls();
+            let value = |at: usize| match nulls.as_ref().is_some_and(|nulls| nulls.is_null(at)) {
                 true => Ok(Value::Null),
                 false => shown.value(at).try_to_string().map(Value::String),
             };

@@ -99,12 +99,43 @@ fn instead(one: &mut Expr, catalogue: &Catalogue) -> Option<Expr> {
             let is_session = ["session_user", "current_user", "current_catalog", "current_role"];
             is_session.contains(&name.as_str()).then(|| function(&name, &[], catalogue))?
         }
+        Expr::Like { pattern, escape_char, .. } | Expr::ILike { pattern, escape_char, .. } => {
+            let escape = literal(escape_char.as_deref()?).filter(|escape| escape.len() == 1)?;
+            **pattern = with_backslash_escape(pattern, escape)?;
+            *escape_char = None;
+            None
+        }
         Expr::AnyOp { left, right, compare_op, .. } => listed(left, right, compare_op, false),
         Expr::AllOp { left, right, compare_op } => listed(left, right, compare_op, true),
         Expr::CompoundFieldAccess { root, access_chain } => element(root, access_chain),
         Expr::Subquery(query) => single(query, catalogue),
         _ => None,
     }
+}
+
+/// A LIKE pattern with its escape character replaced by a backslash, the only one that the engine
+/// supports. `None` if it already is one.
+fn with_backslash_escape(pattern: &Expr, escape: &str) -> Option<Expr> {
+    if escape == "\\" {
+        return None;
+    }
+    // A control character stands in for the escaped escape character meanwhile.
+    let (doubled, escaped) = (escape.repeat(2), format!("\\{escape}"));
+    let steps =
+        [("\\", "\\\\"), (doubled.as_str(), "\u{1}"), (escape, "\\"), ("\u{1}", escaped.as_str())];
+    let text = steps.iter().fold(pattern.to_string(), |text, (from, to)| {
+        format!("replace({text}, {}, {})", quoted(from), quoted(to))
+    });
+    expression(&text)
+}
+
+/// The OID of a name, as `CASE`; NULL for an unknown name.
+fn oid_of<'a>(name: &str, known: impl Iterator<Item = (i64, &'a str)>) -> Option<Expr> {
+    let cases: Vec<String> =
+        known.map(|(oid, name)| format!("WHEN {} THEN {oid}", quoted(name))).collect();
+    let name =
+        format!("replace(replace(CAST({name} AS VARCHAR), 'public.', ''), 'pg_catalog.', '')");
+    expression(&format!("CASE {name} {} END", cases.join(" ")))
 }
 
 fn argument(argument: &FunctionArg) -> Option<String> {
@@ -175,6 +206,12 @@ fn function(name: &str, arguments: &[String], catalogue: &Catalogue) -> Option<E
         "pg_is_in_recovery" | "pg_relation_is_publishable" => "FALSE".to_owned(),
         "pg_encoding_to_char" => quoted("UTF8"),
         "format_type" => return chosen(first(), type_names()),
+        "to_regtype" => {
+            return oid_of(first(), TYPES.iter().map(|one| (one.0, one.1)).chain(type_names()));
+        }
+        "to_regclass" => return oid_of(first(), catalogue.numbers()),
+        "pg_size_pretty" => format!("concat({}, ' bytes')", first()),
+        "pg_tablespace_location" => quoted(""),
         "quote_ident" => first().to_owned(),
         "set_config" => arguments.get(1).cloned()?,
         "current_setting" => {

@@ -59,6 +59,7 @@ pub(super) const COLUMNS: &[(&str, &str)] = &[
          ?rowsecurity",
     ),
     ("pg_am", "#oid amname #amhandler amtype"),
+    ("pg_opclass", "#oid #opcmethod opcname #opcnamespace #opcintype ?opcdefault"),
     ("pg_views", "schemaname viewname viewowner definition"),
     ("pg_matviews", "schemaname matviewname matviewowner definition ?ispopulated"),
     ("pg_description", "#objoid #classoid #objsubid description"),

@@ -131,6 +131,7 @@ async fn a_result_is_complete_or_an_error_in_both_protocols() {
             assert_eq!(code, Some(state), "{query}");
         }
     }
+    assert_eq!(rows(&client, "SELECT NULL").await, [[None]]);
     // The engine cannot plan this either, but a lake has no domains.
     let by_kind = "SELECT json_agg(typname) AS names FROM pg_type WHERE typtype = $1 GROUP BY oid";
     assert!(client.query(by_kind, &[&"d"]).await.unwrap().is_empty());
@@ -334,15 +335,20 @@ const DBEAVER: Questions = &[
 ];
 
 /// Reflection of a table, as Superset and pandas do it.
-const SQLALCHEMY: Questions = &[(
-    "SELECT a.attname AS name, (SELECT json_build_object('always', a.attidentity = 'a', \
+const SQLALCHEMY: Questions = &[
+    ("SELECT typname FROM pg_type t WHERE t.oid = to_regtype('bigint')", "int8"),
+    ("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'pg/_' || '%' ESCAPE '/'", "pg_catalog"),
+    ("SELECT oid, opcname FROM pg_catalog.pg_opclass WHERE NOT opcdefault", ""),
+    (
+        "SELECT a.attname AS name, (SELECT json_build_object('always', a.attidentity = 'a', \
      'increment', pg_sequence.seqincrement) FROM pg_catalog.pg_sequence \
      WHERE a.attidentity != '' AND pg_sequence.seqrelid = CAST(CAST(pg_get_serial_sequence(\
      CAST(CAST(a.attrelid AS REGCLASS) AS TEXT), a.attname) AS REGCLASS) AS OID)) AS identity \
      FROM pg_catalog.pg_class c LEFT OUTER JOIN pg_catalog.pg_attribute a ON c.oid = a.attrelid \
      WHERE c.relname IN ('stay') ORDER BY a.attnum",
-    "encounter_key",
-)];
+        "encounter_key",
+    ),
+];
 
 /// Grafana's editor of questions.
 const GRAFANA: Questions = &[
