@@ -102,7 +102,7 @@ async fn an_export_of_patients_tells_what_changed_since() {
     // A result that was another patient's is not gone.
     let mut moved = vital("p3", "8867-4", "77", "/min", AT);
     moved["id"] = json!("o1");
-    node.put("/fhir/Observation/o1", &moved).await.expect(201);
+    node.put("/fhir/Observation/o1", &moved).await.expect(200);
     let since = "Patient/$export?_since=2026-11-23T00:00:05Z&_type=Patient,Observation";
     let manifest = done(&node, &start(&node, since).await).await;
     let found = files(&node, &manifest, "/output").await;

@@ -207,7 +207,7 @@ async fn a_changed_subject_moves_the_resource() {
     heart["id"] = json!("o1");
     node.put("/fhir/Observation/o1", &heart).await.expect(201);
     heart["subject"]["reference"] = json!("Patient/p2");
-    node.put("/fhir/Observation/o1", &heart).await.expect(201);
+    node.put("/fhir/Observation/o1", &heart).await.expect(200);
     let read = node.get("/fhir/Observation/o1").await.expect(200);
     assert_eq!(read.at("/subject/reference"), "Patient/p2");
     for (patient, total) in [("p1", 0), ("p2", 1)] {
