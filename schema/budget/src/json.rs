@@ -17,6 +17,9 @@ const MEMBER_BYTES: usize = 40;
 const OBJECT_BYTES: usize = 56;
 /// Average rounding of a string's allocation.
 const STRING_BYTES: usize = 6;
+/// Additional bytes of a string in an array, such as a given name: these are also indexed and kept
+/// in the state of their owner.
+const LISTED_STRING_BYTES: usize = 112;
 /// Bytes per digit: numbers keep their digits as text.
 const DIGIT_BYTES: usize = 4;
 /// Texts up to this length fit the allowance whatever they contain.
@@ -60,6 +63,8 @@ pub fn check(bytes: &[u8]) -> Result<(), OverBudget> {
 /// The approximate bytes of the parsed value.
 fn estimate(bytes: &[u8]) -> usize {
     let (mut total, mut in_string, mut is_escaped) = (0_usize, false, false);
+    // One bit for each open container, the innermost lowest: whether it is an array.
+    let mut arrays = 0_u128;
     for byte in bytes {
         let cost = if in_string {
             in_string = is_escaped || *byte != b'"';
@@ -68,6 +73,12 @@ fn estimate(bytes: &[u8]) -> usize {
         } else {
             in_string = *byte == b'"';
             match byte {
+                b'[' | b'{' => arrays = (arrays << 1) | u128::from(*byte == b'['),
+                b']' | b'}' => arrays >>= 1,
+                _ => {}
+            }
+            match byte {
+                b'"' if arrays & 1 == 1 => STRING_BYTES + LISTED_STRING_BYTES,
                 b'"' => STRING_BYTES,
                 b',' | b'[' => VALUE_BYTES,
                 b'{' => VALUE_BYTES + OBJECT_BYTES,
@@ -188,7 +199,7 @@ mod tests {
 
     #[test]
     fn dense_inputs_are_rejected_and_ordinary_ones_are_not() {
-        for item in [r#""a""#, "0", "[]", "{}", r#"{"a":{"b":1}}"#, r#""\\""#] {
+        for item in [r#""a""#, r#""n123456""#, "0", "[]", "{}", r#"{"a":{"b":1}}"#, r#""\\""#] {
             assert_eq!(check(&list(item, 300_000)), Err(OverBudget), "{item}");
             assert_eq!(check(&list(item, 10_000)), Ok(()), "{item}");
         }

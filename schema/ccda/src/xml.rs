@@ -18,6 +18,11 @@ const WITHIN_WORDS: [&str; 4] = ["content", "sub", "sup", "linkHtml"];
 const NARRATIVE_ELEMENT_BYTES: usize = 256;
 /// Estimated bytes of another element, in the tree and as part of a resource.
 const ELEMENT_BYTES: usize = 448;
+/// Children of one element from which each further one counts as [`LISTED_ELEMENT_BYTES`], unless it
+/// starts an entry: entries have a limit of their own.
+const CHILDREN_USUAL: usize = 1_000;
+/// Estimated bytes of such a name, address or identifier in all copies of its resource.
+const LISTED_ELEMENT_BYTES: usize = 8_192;
 /// Estimated bytes of an attribute.
 const ATTRIBUTE_BYTES: usize = 48;
 
@@ -219,7 +224,14 @@ impl Tree {
         }
         let name: Box<str> = String::from_utf8_lossy(start.local_name().as_ref()).into();
         self.narratives += usize::from(self.narratives > 0 || *name == *"text");
-        let cost = if self.narratives > 0 { NARRATIVE_ELEMENT_BYTES } else { ELEMENT_BYTES };
+        let is_listed =
+            self.open.last().is_some_and(|parent| parent.content.len() > CHILDREN_USUAL)
+                && !matches!(&*name, "entry" | "component");
+        let cost = match (self.narratives > 0, is_listed) {
+            (true, _) => NARRATIVE_ELEMENT_BYTES,
+            (false, true) => LISTED_ELEMENT_BYTES,
+            (false, false) => ELEMENT_BYTES,
+        };
         self.budget.charge(cost + attributes.len() * ATTRIBUTE_BYTES)?;
         let serial = u32::try_from(self.elements).unwrap_or(u32::MAX);
         self.elements += 1;
@@ -279,7 +291,7 @@ mod tests {
         let deep = "<a>".repeat(10_000);
         let bomb = "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>";
         let many = format!("<a {}/>", "b='' ".repeat(1_000));
-        let dense = format!("<a>{}</a>", "<b/>".repeat(50_000));
+        let dense = format!("<a>{}</a>", "<b/>".repeat(5_000));
         let cases = [
             (dense.as_str(), ErrorCode::FileTooLarge),
             (deep.as_str(), ErrorCode::FileTooLarge),

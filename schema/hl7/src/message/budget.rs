@@ -1,19 +1,35 @@
-//! The memory budget of a message. Segments and fields have limits of their own; repetitions and
-//! components cost one byte each to send and become values when the message is mapped.
+//! The memory budget of a message. Results, repetitions, components and formatting escapes cost a
+//! few bytes each to send and become values when the message is mapped.
 
 use schema_budget::{Budget, OverBudget, PARSED_ALLOWANCE_BYTES};
 
 use super::{Message, too_large};
 use crate::error::{Hl7Error, MessagePosition};
+use crate::limits::ESCAPE_REPEAT_MAX;
 
-/// Estimated bytes of a repetition that becomes a FHIR element: a name, address or identifier.
+/// Estimated bytes of a repetition that becomes an element or a result of its own.
 const ELEMENT_BYTES: usize = 4_096;
-/// Estimated bytes of a repetition in OBX or NTE: a line of text or a channel of a waveform.
-const LINE_BYTES: usize = 128;
+/// Estimated bytes of an OBX segment as a result.
+const RESULT_BYTES: usize = 1_536;
+/// Estimated bytes of a repetition that is a line of text or a row of a waveform.
+const LINE_BYTES: usize = 64;
 /// Estimated bytes of a component or subcomponent, such as a sample of a waveform.
-const COMPONENT_BYTES: usize = 24;
+const COMPONENT_BYTES: usize = 8;
+/// Copies of a text that exist while it is stored.
+const TEXT_COPIES: usize = 10;
+/// Value types of which each repetition is a result of its own.
+const SPLIT_TYPES: [&str; 6] = ["NM", "SN", "CE", "CWE", "CNE", "CF"];
 
-/// Rejects a message with too many repetitions or components for its size.
+/// The characters that the formatting escapes of a text insert, as in `\.sp9\`.
+fn inserted(text: &str, escape: u8) -> usize {
+    let counts = text.split(char::from(escape)).filter_map(|piece| {
+        let count = piece.strip_prefix(".sp").or_else(|| piece.strip_prefix(".sk"))?;
+        count.trim().parse::<usize>().ok()
+    });
+    counts.map(|count| count.min(ESCAPE_REPEAT_MAX)).sum()
+}
+
+/// Rejects a message with too many of these for its size.
 pub(super) fn check(message: &Message) -> Result<(), Hl7Error> {
     if message.text.len() <= PARSED_ALLOWANCE_BYTES / ELEMENT_BYTES {
         return Ok(());
@@ -21,14 +37,20 @@ pub(super) fn check(message: &Message) -> Result<(), Hl7Error> {
     let delimiters = message.delimiters;
     let mut budget = Budget::for_input(message.text.len());
     for segment in message.segments() {
-        let is_text = segment.is("OBX") || segment.is("NTE");
+        let is_result = segment.is("OBX");
+        let is_text = segment.is("NTE")
+            || is_result
+                && !SPLIT_TYPES.contains(&segment.field(2).value().to_uppercase().as_str());
         let repetition = if is_text { LINE_BYTES } else { ELEMENT_BYTES };
         let cost = |byte: u8| match byte {
             _ if byte == delimiters.repetition => repetition,
             _ if byte == delimiters.component || byte == delimiters.subcomponent => COMPONENT_BYTES,
             _ => 0,
         };
-        if budget.charge(segment.body().bytes().map(cost).sum()).is_err() {
+        let total = segment.body().bytes().map(cost).sum::<usize>()
+            + usize::from(is_result) * RESULT_BYTES
+            + inserted(segment.body(), delimiters.escape) * TEXT_COPIES;
+        if budget.charge(total).is_err() {
             let (sequence, segment) = (segment.sequence(), Some(segment.name()));
             let position = MessagePosition { segment, sequence, ..MessagePosition::default() };
             return Err(Hl7Error { position, ..too_large(OverBudget::REASON) });
@@ -52,7 +74,10 @@ mod tests {
         let error = parse(&format!("PID|1||1||{}", "a~".repeat(10_000))).unwrap_err();
         assert_eq!(error.code, ErrorCode::Hl7TooLarge);
         assert!(error.to_string().contains("PID"), "{error}");
-        assert!(parse(&format!("OBX|1|TX|1||{}", "~".repeat(200_000))).is_err());
+        assert!(parse(&format!("OBX|1|TX|1||{}", "~".repeat(300_000))).is_err());
+        assert!(parse(&format!("OBX|1|CE|1||{}", "code^text^L~".repeat(10_000))).is_err());
+        assert!(parse(&format!("OBX|1|FT|1||{}", r"a\.sp99\".repeat(20_000))).is_err());
+        assert!(parse(&"OBX|1|NM|1||1\r".repeat(20_000)).is_err());
         assert!(parse(&format!("OBX|1|TX|1||{}", "a line of a report~".repeat(20_000))).is_ok());
         assert!(parse(&format!("OBX|1|NA|1||{}", "512^".repeat(100_000))).is_ok());
     }

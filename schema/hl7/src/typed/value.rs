@@ -155,15 +155,17 @@ impl Decoder<'_> {
     /// Arrays of numbers: components are samples, repetitions are rows. The interval between
     /// samples is not in the message, so it is given as 0. What is no number is a gap.
     fn samples(&self, field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
-        let mut data = Vec::new();
-        for sample in field.repetitions().flat_map(|row| row.components().collect::<Vec<_>>()) {
-            let value = sample.value();
-            if value.is_empty() || decimal(&value).is_some() {
-                data.push(if value.is_empty() { "E".to_owned() } else { value });
-            } else {
-                let reason = "a sample is not a number; it is left out";
-                self.warn(Hl7Error::data_type(said.position(), reason));
-                data.push("E".to_owned());
+        let mut data = String::new();
+        for row in field.repetitions() {
+            for sample in row.components() {
+                let value = sample.value();
+                let is_number = decimal(&value).is_some();
+                if !is_number && !value.is_empty() {
+                    let reason = "a sample is not a number; it is left out";
+                    self.warn(Hl7Error::data_type(said.position(), reason));
+                }
+                data.push_str(if data.is_empty() { "" } else { " " });
+                data.push_str(if is_number { &value } else { "E" });
             }
         }
         let unit = unit::sent(&said.obx.field(6));
@@ -171,7 +173,7 @@ impl Decoder<'_> {
             origin: Quantity { value: Decimal::ZERO, unit },
             period_ms: Decimal::ZERO,
             factor: Decimal::ONE,
-            data: data.join(" "),
+            data,
         })
     }
 
