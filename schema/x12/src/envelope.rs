@@ -3,7 +3,7 @@
 use schema_drafts::LeftOut;
 use schema_types::error_code::ErrorCode;
 
-use crate::limits::{OWN_SEGMENTS_MAX, SHARED_SEGMENTS_MAX};
+use crate::limits::{OWN_SEGMENTS_MAX, SERVICE_LINES_MAX, SHARED_SEGMENTS_MAX};
 use crate::segment::Segment;
 
 /// From ISA to IEA.
@@ -143,7 +143,7 @@ impl Unit<'_> {
     }
 
     /// # Errors
-    /// When it has more segments than one unit may have.
+    /// When it has more segments or service lines than one unit may have.
     pub(crate) fn check_size(&self) -> Result<(), LeftOut> {
         let shared: usize = self.above.iter().map(|segments| segments.len()).sum();
         if shared > SHARED_SEGMENTS_MAX || self.own.len() > OWN_SEGMENTS_MAX {
@@ -151,6 +151,12 @@ impl Unit<'_> {
                 "it has more than {OWN_SEGMENTS_MAX} segments, or more than {SHARED_SEGMENTS_MAX} \
                  above it"
             );
+            return Err(self.left(ErrorCode::FileTooLarge, &reason));
+        }
+        let is_line =
+            |segment: &&Segment<'_>| matches!(segment.name(), "SV1" | "SV2" | "SV3" | "SVC");
+        if self.own.iter().filter(is_line).count() > SERVICE_LINES_MAX {
+            let reason = format!("it has more than {SERVICE_LINES_MAX} service lines");
             return Err(self.left(ErrorCode::FileTooLarge, &reason));
         }
         Ok(())

@@ -9,6 +9,9 @@ pub const SEGMENT_BYTES_MAX: usize = 64 * 1024;
 /// Segments of one claim, member or payment. A claim of 999 lines has about 20,000.
 pub const OWN_SEGMENTS_MAX: usize = 50_000;
 
+/// Service lines of one claim; each becomes several kilobytes in memory.
+pub const SERVICE_LINES_MAX: usize = 999;
+
 /// Segments above a claim, member or payment: sender, receiver, provider, subscriber. Each keeps a
 /// copy of them.
 pub const SHARED_SEGMENTS_MAX: usize = 400;

@@ -172,9 +172,7 @@ async fn take_each(
                     let error = keep(gateway, caller, file, (part_bytes(file, part), error)).await;
                     taken.quarantined.push(item_of(&error)?);
                 }
-                // Only a dry run returns bodies; those of a long file would fill the memory.
-                let without_body = |one| TakenResource { body: Phi::default(), ..one };
-                taken.resources.extend(stored.resources.into_iter().map(without_body));
+                taken.resources.extend(stored.resources);
                 taken.left.extend(stored.left);
                 taken.quarantined.extend(stored.quarantined);
             }
@@ -323,13 +321,14 @@ async fn try_to_store(
     let snapshot = gateway.runtime.snapshot().await?;
     let made = transaction(gateway, &*snapshot, part, &sent).await?;
     drop(snapshot);
-    let resources = made.resources;
-    let Some(mut bundle) = made.bundle else {
+    let mut resources = made.resources;
+    // Only a dry run returns bodies; those of a long file would fill the memory.
+    resources.iter_mut().for_each(|one| one.body = Phi::default());
+    let Some(body) = made.bundle.map(|bundle| Bytes::from(bundle.to_string())) else {
         return Ok(TakenFile { resources, ..TakenFile::default() });
     };
     let origin = (file.source.clone(), raw);
-    let exchange = |body: &Value| {
-        let body = Bytes::from(body.to_string());
+    let exchange = |body: Bytes| {
         let (source, raw) = origin.clone();
         let sent = (source, sent.message, received_at);
         let exchange = Exchange::internal((gateway, caller), sent, (raw, body));
@@ -340,11 +339,14 @@ async fn try_to_store(
             ..exchange
         }
     };
-    let processed = match Box::pin(bundle::process(&exchange(&bundle))).await {
+    let processed = match Box::pin(bundle::process(&exchange(body.clone()))).await {
         Err(error) if error.code == ErrorCode::PatientMismatch => return Err(error),
         Err(error) if error.concerns_content() && keeps_refused => {
-            bundle["type"] = json!("batch");
-            Box::pin(bundle::process(&exchange(&bundle))).await?
+            let batch = schema_budget::json::parse_unchecked(&body).map(|mut bundle| {
+                bundle["type"] = json!("batch");
+                Bytes::from(bundle.to_string())
+            });
+            Box::pin(bundle::process(&exchange(batch.map_err(|_| error)?))).await?
         }
         processed => processed?,
     };

@@ -39,7 +39,7 @@ async fn large_resources_are_found_by_every_value_also_after_an_upgrade_loss_1()
     let config = RuntimeConfig { shards: 4, ..RuntimeConfig::default() };
     let node = Node::over(memory.clone(), clock, config, IngestLimits::default()).await;
     let mut person = patient("p1");
-    person["name"] = Value::from(many(|n| json!({ "family": format!("name{n}x") })));
+    person["name"] = json!([{ "family": "Wren", "given": many(|n| json!(format!("name{n}x"))) }]);
     let resources = [
         json!({ "resourceType": "CodeSystem", "id": "c", "url": "urn:test:c", "status": "active",
             "content": "complete", "concept": many(|n| json!({ "code": format!("k{n}") })) }),
@@ -56,7 +56,7 @@ async fn large_resources_are_found_by_every_value_also_after_an_upgrade_loss_1()
         ("CodeSystem?status=active", 1),
         ("CodeSystem?code=k0,k2099", 1),
         ("CodeSystem?code=other", 0),
-        ("Patient?family=name0x", 1),
+        ("Patient?given=name0x", 1),
         ("Patient?name=name2099x", 1),
         ("RiskAssessment?probability=gt98", 1),
         ("RiskAssessment?probability=gt99", 0),
