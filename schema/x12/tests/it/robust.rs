@@ -40,6 +40,15 @@ fn a_broken_claim_is_left_out_and_the_others_count() {
 }
 
 #[test]
+fn a_claim_with_too_many_lines_is_skipped_lim_1() {
+    let line = "SV1*HC:99213*10.00*UN*1***1";
+    let file = claims(&["10.00", "20.00"]).replace(line, &vec![line; 1_000].join("~LX*2~"));
+    let parts = read(&file);
+    assert_eq!(parts[0].left[0].code, ErrorCode::FileTooLarge);
+    assert!(parts[0].drafts.is_empty() && !parts[1].drafts.is_empty());
+}
+
+#[test]
 fn what_a_cut_file_ends_with_is_left_out() {
     let whole = claims(&["10.00", "20.00", "30.00"]);
     let cut = whole.find("SV1*HC:99213*30").unwrap() + 12;
