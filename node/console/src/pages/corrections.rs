@@ -172,7 +172,8 @@ fn correction_row(visit: &Visit, one: &Correction) -> Markup {
         tr {
             td { (visit.now.time(&one.made.at)) br; small.dim { bdi { (one.made.by) } } }
             td {
-                (words::capitalised(&one.kind)) ", " (words::count(one.items.len(), "item", "items"))
+                (words::capitalised(&one.kind)) ", "
+                (words::count(one.items.len(), "item", "items"))
                 br; small.dim { (one.id) }
             }
             td { a href=(chart(&one.patient)) { (one.patient) } }

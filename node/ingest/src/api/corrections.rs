@@ -202,7 +202,10 @@ pub(super) fn person_summary(person: &Demographics) -> PersonSummary {
     let name = person.name.value.as_ref().map(|name| name.expose());
     let identifiers = person.identifiers.iter();
     PersonSummary {
-        name: name.map(|name| format!("{}, {}", name.family, name.given.join(" "))),
+        name: name.map(|name| match name.given.is_empty() {
+            true => name.family.clone(),
+            false => format!("{}, {}", name.family, name.given.join(" ")),
+        }),
         birth_date: person.birth_date.value.as_ref().map(|date| date.expose().clone()),
         sex: person.sex.value.map(|sex| gender_code(sex).to_owned()),
         identifiers: identifiers.map(|id| format!("{}|{}", id.system, id.value.expose())).collect(),

@@ -125,7 +125,11 @@ async fn with_table_rows(
 fn statement(row: &JournalRow<Event>, digest: MessageDigest) -> Statement {
     let patch = row.events.iter().rev().find_map(|event| {
         let Event::DemographicsStated { patch, .. } = event else { return None };
-        (*patch != DemographicsPatch::default()).then(|| patch.clone())
+        let mut patch = patch.clone();
+        // The journal adds the values that a statement replaced, which may be another person's.
+        patch.details.other_names.clear();
+        patch.details.other_birth_dates.clear();
+        (patch != DemographicsPatch::default()).then_some(patch)
     });
     let is_applied = patch.as_ref().is_some_and(|patch| {
         matches!(patch.name, FieldUpdate::Set(_)) || matches!(patch.birth_date, FieldUpdate::Set(_))

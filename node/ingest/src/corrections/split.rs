@@ -103,8 +103,9 @@ pub(super) async fn plan(
         return Err(actors_runtime::SubmitError::Precondition.into());
     }
     division.check()?;
-    let Division { remaining, statements, .. } = division;
-    let person = split_person::Person::read(gateway, statements).await?;
+    let Division { mut remaining, statements, .. } = division;
+    let mut person = split_person::Person::read(gateway, statements).await?;
+    person.separate_from(&mut remaining.demographics);
     let target = match target {
         Some(target) => Record::load(gateway, target).await?,
         None => {

@@ -8,7 +8,9 @@ use actors_patient::matching::{contradiction, person};
 use schema_fhir::render::{ResourceVersion, render_patient};
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, MessageDigest, qualified_name};
-use schema_types::patient::{Demographics, Identifier, PatientState, RecordIdentity, Registration};
+use schema_types::patient::{
+    Demographics, Identifier, IdentityDetails, PatientState, RecordIdentity, Registration,
+};
 use schema_types::privacy::AccessMarks;
 use serde_json::Value;
 
@@ -70,6 +72,22 @@ impl Person {
         let mut state = PatientState::default();
         events.iter().for_each(|event| evolve(&mut state, event));
         Ok(Self { events, key, demographics: state.demographics })
+    }
+
+    /// Ensures that neither person has the other's name or birth date as a former one, by which
+    /// later messages would match the wrong record.
+    pub(super) fn separate_from(&mut self, remaining: &mut Demographics) {
+        let remove = |details: &mut IdentityDetails, other: &Demographics| {
+            details.other_names.retain(|name| other.name.value.as_ref() != Some(name));
+            details.other_birth_dates.retain(|date| other.birth_date.value.as_ref() != Some(date));
+        };
+        remove(&mut remaining.details, &self.demographics);
+        remove(&mut self.demographics.details, remaining);
+        for event in &mut self.events {
+            if let Event::DemographicsStated { patch, .. } = event {
+                remove(&mut patch.details, remaining);
+            }
+        }
     }
 
     /// The record to create for this person.

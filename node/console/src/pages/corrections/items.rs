@@ -54,8 +54,9 @@ pub(super) async fn panel_of(visit: &Visit, patient: &str) -> Result<Markup, Api
             @if let Some(born) = &view.demographics.birth_date { ", born " (words::date(born)) }
             ". A report includes its results, and a document its entries."
         }
-        @if resources.is_empty() { (blank("info", "No items", "The record has none of this type.")) }
-        @else { (form(visit, &view.patient, &resources)) }
+        @if resources.is_empty() {
+            (blank("info", "No items", "The record has none of this type."))
+        } @else { (form(visit, &view.patient, &resources)) }
         @if let Some(next) = next { footer { a href=(visit.with("page", next)) { "More items" } } }
     };
     Ok(panel("Move or retract misfiled data", tabs(&choices), body))
@@ -65,7 +66,8 @@ fn form(visit: &Visit, patient: &str, resources: &[&Value]) -> Markup {
     let table = html! {
         table { tbody {
             @for resource in resources {
-                @let reference = format!("{}/{}", text(&resource["resourceType"]), text(&resource["id"]));
+                @let id = text(&resource["id"]);
+                @let reference = format!("{}/{id}", text(&resource["resourceType"]));
                 @let date = DATES.iter().find_map(|path| resource.pointer(path)?.as_str());
                 tr {
                     td { label {

@@ -230,7 +230,8 @@ async fn a_document_moves_with_its_entries() {
     let item = reference(&found(&node, "DocumentReference", "p1").await[0]);
     let request = json!({ "patient": "p1", "target": "p2", "items": [item], "reason": "Wrong" });
     let made = node.post("/api/v1/corrections/move", &request).await.expect(200);
-    take_parts(&node.gateway, &caller, &file, vec![document()]).await.unwrap();
+    let resend = take_parts(&node.gateway, &caller, &file, vec![document()]).await.unwrap_err();
+    assert_eq!((resend.code, resend.quarantine.is_some()), (ErrorCode::CorrectionRefused, true));
     let expect = async |with: &str, without: &str| {
         for resource_type in ["DocumentReference", "Encounter", "Condition", "Provenance"] {
             assert_eq!(found(&node, resource_type, with).await.len(), 1, "{resource_type}");

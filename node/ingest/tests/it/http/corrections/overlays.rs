@@ -1,12 +1,15 @@
 //! Records that earlier releases joined wrongly: finding and splitting them (ID-1).
 
 use actors_patient::Patient;
-use actors_patient::command::{AdtReport, Command};
+use actors_patient::command::{Command, ResourceFacts, ResourceWrite, WriteMode};
 use actors_runtime::Attachments;
 use bytes::Bytes;
 use node_ingest::gateway::{Caller, Origin};
+use schema_types::clinical::ResourceKey;
 use schema_types::ids::{CommandId, MessageDigest, SourceId};
-use schema_types::patient::{DemographicsPatch, FieldUpdate, Identifier, PersonName};
+use schema_types::patient::{
+    AdministrativeSex, DemographicsPatch, FieldUpdate, Identifier, PersonName,
+};
 use schema_types::phi::Phi;
 use serde_json::{Value, json};
 
@@ -15,42 +18,33 @@ use crate::http::world::{Answer, Node, TREATS, bundle, patient, vital};
 
 const SPLIT: &str = "/api/v1/corrections/split";
 
-/// Applies Vidal's registration to Holm's record, as earlier releases did. The patient rejects a
-/// change of name and birth date at once, so it takes two commands.
+/// Applies Vidal's registration to Holm's record, as earlier releases did. Only a deliberate write
+/// of a resource can still replace the person.
 async fn overlay(node: &Node) {
-    let raw = message("ADT^A28", "overlay", &[VIDAL]);
+    let (gateway, raw) = (&node.gateway, message("ADT^A28", "overlay", &[VIDAL]));
     let (family, given) = ("Vidal".to_owned(), vec!["Rosa".to_owned()]);
-    let name = FieldUpdate::Set(Phi::new(PersonName { family, given, ..PersonName::default() }));
     let (system, type_code) = ("NORTH".to_owned(), "MR".to_owned());
-    let identifiers = vec![Identifier { system, value: Phi::new("202".to_owned()), type_code }];
-    let birth_date = FieldUpdate::Set(Phi::new("1983-09-21".to_owned()));
-    let sex = FieldUpdate::Set(schema_types::patient::AdministrativeSex::Female);
-    let patches = [
-        DemographicsPatch { name, ..DemographicsPatch::default() },
-        DemographicsPatch { identifiers, birth_date, sex, ..DemographicsPatch::default() },
-    ];
-    let gateway = &node.gateway;
-    for patch in patches {
-        let report = AdtReport {
-            operation: "adt-a28".to_owned(),
-            patch,
-            stated_at: gateway.runtime.now().plus_micros(-3_600_000_000),
-            movement: None,
-            registers: true,
-            labels: Vec::new(),
-            visit: None,
-            former_visit: None,
-            observations: Vec::new(),
-        };
-        let content = MessageDigest::of(raw.as_bytes());
-        let (source, command_id) = (SourceId::new("LAB|NORTH"), CommandId::new(gateway.fresh_id()));
-        let origin = Origin { source, command_id, content, message: Some(content) };
-        let (caller, record) = (Caller::unproven("mllp:t", "TREAT"), gateway.patient("NORTH.101"));
-        let envelope = gateway.envelope(&caller, &origin, record, Command::ApplyAdt(report.into()));
-        let archive = Some(Bytes::from(raw.clone()));
-        let attachments = Attachments { archive, ..Attachments::default() };
-        gateway.runtime.submit::<Patient>(envelope, attachments).await.unwrap();
-    }
+    let patch = DemographicsPatch {
+        identifiers: vec![Identifier { system, value: Phi::new("202".to_owned()), type_code }],
+        name: FieldUpdate::Set(Phi::new(PersonName { family, given, ..PersonName::default() })),
+        birth_date: FieldUpdate::Set(Phi::new("1983-09-21".to_owned())),
+        sex: FieldUpdate::Set(AdministrativeSex::Female),
+        ..DemographicsPatch::default()
+    };
+    let key = ResourceKey { resource_type: "Basic".to_owned(), id: "b".to_owned() };
+    let body = json!({ "resourceType": "Basic", "id": "b", "code": { "text": "registration" } });
+    let (body, facts) = (body.to_string().into_bytes(), ResourceFacts::default());
+    let mut write = ResourceWrite::new(key, WriteMode::Update, body, facts);
+    write.demographics = Some((patch, gateway.runtime.now().plus_micros(-3_600_000_000)));
+    write.is_deliberate = true;
+    let command = Command::StoreResources { operation: "adt-a28".to_owned(), writes: vec![write] };
+    let content = MessageDigest::of(raw.as_bytes());
+    let (source, command_id) = (SourceId::new("LAB|NORTH"), CommandId::new("overlay"));
+    let origin = Origin { source, command_id, content, message: Some(content) };
+    let (caller, record) = (Caller::unproven("mllp:t", "TREAT"), gateway.patient("NORTH.101"));
+    let envelope = gateway.envelope(&caller, &origin, record, command);
+    let attachments = Attachments { archive: Some(Bytes::from(raw)), ..Attachments::default() };
+    gateway.runtime.submit::<Patient>(envelope, attachments).await.unwrap();
 }
 
 fn admission(control: &str, pid: &str, (ward, visit): (&str, &str), allergen: &str) -> String {
@@ -172,11 +166,14 @@ async fn overwritten_resources_are_divided_and_can_go_to_an_existing_record() {
     let overwrite = put(&other("p1"), json!({ "ifMatch": "W/\"1\"" }));
     node.post("/fhir", &bundle("transaction", &[overwrite, weight("97")])).await.expect(200);
     node.put("/fhir/Patient/p2", &other("p2")).await.expect(201);
-    node.register("p3").await;
+    let mut stranger = other("p3");
+    stranger["name"] = json!([{ "family": "Strand", "given": ["Nils"] }]);
+    stranger["birthDate"] = json!("1944-07-30");
+    node.put("/fhir/Patient/p3", &stranger).await.expect(201);
 
     let mut request = split("p1", 2);
     request["target"] = json!("p3");
-    node.post(SPLIT, &request).await.refused(409, REFUSED);
+    assert!(node.post(SPLIT, &request).await.refused(409, REFUSED).text.contains("contradict"));
     request["target"] = json!("p2");
     node.send("POST", SPLIT, TREATS, request.to_string()).await.expect(200);
     let restored = node.get("/fhir/Patient/p1").await.expect(200);
