@@ -106,7 +106,7 @@ impl Session {
         let catalogue = &self.open()?.catalogue;
         let parsed = Parser::parse_sql(&PostgreSqlDialect {}, statement);
         let parsed = parsed.map_err(|error| wrong(format!("this cannot be read: {error}")))?;
-        let Some(mut parsed) = parsed.into_iter().next() else {
+        let Some(parsed) = parsed.into_iter().next() else {
             return Err(wrong("nothing is asked"));
         };
         if !matches!(parsed, Statement::Query(_)) {
@@ -129,11 +129,10 @@ impl Session {
             let parameters = (0..count).map(type_at).collect();
             return Ok(Prepared { source: Source::Node(Box::new(parsed)), parameters, columns });
         }
-        let unread = parsed.clone();
-        adapt(&mut parsed, catalogue);
         let given = |at: usize| types.get(at).cloned().flatten().unwrap_or(Type::TEXT);
         let parameters = (0..count).map(given).collect();
         let mut tried = parsed.clone();
+        adapt(&mut tried, catalogue);
         fill(&mut tried, &vec!["NULL".to_owned(); count]);
         match columns(&state, tried).await {
             Ok(columns) => {
@@ -141,7 +140,7 @@ impl Session {
                 Ok(Prepared { source, parameters, columns })
             }
             Err(error) => {
-                let columns = named(&unread).ok_or_else(|| unsupported(&error))?;
+                let columns = named(&parsed).ok_or_else(|| unsupported(&error))?;
                 let source = Source::Unplanned(Box::new(parsed), error);
                 Ok(Prepared { source, parameters, columns })
             }
@@ -162,6 +161,7 @@ impl Session {
             Source::Unplanned(statement, reason) => {
                 let mut statement = (**statement).clone();
                 fill(&mut statement, parameters);
+                adapt(&mut statement, &open.catalogue);
                 if !Box::pin(emptiness::prove(&statement, &open.catalogue)).await {
                     return Err(unsupported(reason));
                 }
@@ -175,7 +175,9 @@ impl Session {
             }
             Source::Catalogue(statement) => {
                 let mut statement = (**statement).clone();
+                // Parameters come first: a cast to `regclass` depends on their values.
                 fill(&mut statement, parameters);
+                adapt(&mut statement, &open.catalogue);
                 let failed = |error: &dyn std::error::Error| wrong(error.to_string());
                 let context = &open.catalogue.context;
                 let statement = EngineStatement::Statement(Box::new(statement));

@@ -132,6 +132,8 @@ async fn a_result_is_complete_or_an_error_in_both_protocols() {
         }
     }
     assert_eq!(rows(&client, "SELECT NULL").await, [[None]]);
+    let by_name = "SELECT relname FROM pg_class WHERE oid = CAST($1 AS REGCLASS)";
+    assert_eq!(client.query_one(by_name, &[&"stay"]).await.unwrap().get::<_, String>(0), "stay");
     // The engine cannot plan this either, but a lake has no domains.
     let by_kind = "SELECT json_agg(typname) AS names FROM pg_type WHERE typtype = $1 GROUP BY oid";
     assert!(client.query(by_kind, &[&"d"]).await.unwrap().is_empty());
