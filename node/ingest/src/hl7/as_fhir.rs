@@ -63,6 +63,7 @@ use visit::VisitWords;
 use super::plan::{MessagePlan, PlannedCommand};
 use super::read::ReadableMessage;
 use crate::fhir::derived::{self, MadeWrite, Maker};
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::{Caller, Gateway};
 use crate::rehearsal::Rehearser;
 
@@ -134,8 +135,9 @@ async fn make_resources(
     is_mapped: bool,
 ) -> Result<(), SubmitError> {
     let reading = at_hand.reading;
-    let snapshot = at_hand.gateway.runtime.snapshot().await?;
-    let resources = ResourceMaker::of(at_hand, &*snapshot);
+    // A large message takes longer than one version stays readable.
+    let snapshot = RenewedSnapshot::begin(&at_hand.gateway.runtime).await?;
+    let resources = ResourceMaker::of(at_hand, &snapshot);
     if plan.steps.is_empty() {
         resources.of_directory(reading).await?;
         plan.left.append(&mut resources.left());

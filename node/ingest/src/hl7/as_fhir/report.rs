@@ -138,15 +138,16 @@ fn add_times(report: &mut Map<String, Value>, begin: Option<String>, end: Option
 /// `DiagnosticReport.result`: what was there, and what is added under the name by which it is
 /// known.
 pub(super) fn with_results(before: &[Value], results: &[Vec<String>]) -> Vec<Value> {
+    let references = before.iter().filter_map(|one| one.get("reference")?.as_str());
+    let mut listed: BTreeSet<&str> =
+        references.filter_map(|text| text.strip_prefix("Observation/")).collect();
     let mut all = before.to_vec();
     for names in results {
-        let refers = |one: &Value, name: &String| {
-            let id = one.get("reference").and_then(Value::as_str);
-            id.and_then(|id| id.strip_prefix("Observation/")) == Some(name.as_str())
-        };
-        let is_there = all.iter().any(|one| names.iter().any(|name| refers(one, name)));
-        let name = names.first().filter(|_| !is_there);
-        all.extend(name.map(|name| json!({ "reference": format!("Observation/{name}") })));
+        let is_listed = names.iter().any(|name| listed.contains(name.as_str()));
+        if let Some(name) = names.first().filter(|_| !is_listed) {
+            listed.insert(name);
+            all.push(json!({ "reference": format!("Observation/{name}") }));
+        }
     }
     all
 }
