@@ -198,7 +198,8 @@ impl Feed {
             match &stall {
                 _ if stall == before => {}
                 Some(reason) => {
-                    tracing::error!(code = %ErrorCode::FeedStalled, %broker, reason, "feed stalled");
+                    let code = ErrorCode::FeedStalled;
+                    tracing::error!(%code, %broker, reason, "feed stalled");
                 }
                 None => tracing::info!(%broker, "feed resumed"),
             }
@@ -310,7 +311,8 @@ impl Feed {
                     let Some(came) = came else { return };
                     self.health().received();
                     let is_late = backlog.is_late(came.connection, came.at, unsettled.is_empty());
-                    let message = self.message(&came.publish, (came.at, is_late && came.is_resumed));
+                    let is_queued = is_late && came.is_resumed;
+                    let message = self.message(&came.publish, (came.at, is_queued));
                     let (settled, fate) = oneshot::channel();
                     let Some(lane) = senders.get(lane_of(&message)) else { return };
                     if lane.send((message, settled)).await.is_err() {

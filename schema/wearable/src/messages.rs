@@ -33,7 +33,7 @@ pub struct DeviceMessage {
     pub device: String,
     /// The device's own number of the message.
     pub sequence: Option<u64>,
-    /// When its latest reading was measured, by the device's clock. `None`: the device does not say.
+    /// The time of its latest reading, by the device's clock. `None`: it has no timestamp.
     pub device_time: Option<Timestamp>,
     /// Charge of its battery.
     pub battery_percent: Option<u8>,
