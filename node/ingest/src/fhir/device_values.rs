@@ -4,7 +4,7 @@
 use actors_device::{Command, Device};
 use actors_runtime::{Attachments, SubmitError};
 use schema_fhir::{FhirFacts, Resource, extract};
-use schema_types::clinical::{Observation, ObservationStatus};
+use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
 use schema_types::device::SampleSummary;
 use schema_types::ids::{EntityId, EntityKind, ObservationId};
 use serde_json::Value;
@@ -30,7 +30,10 @@ pub(super) fn withdrawal(
         (owner.kind() == EntityKind::Device).then(|| Resource::from_value(former.clone()));
     let facts = extract(&resource?.ok()?, &exchange.extract_context());
     let mut observations = values(owner, former, &facts)?;
-    observations.iter_mut().for_each(|one| one.status = ObservationStatus::Withdrawn);
+    for one in &mut observations {
+        one.status = ObservationStatus::Withdrawn;
+        one.value = ObservationValue::Absent("withdrawn".to_owned());
+    }
     Some(FollowUp::DeviceValues { device: owner.clone(), observations })
 }
 
