@@ -64,7 +64,7 @@ fn half_of_it_bad_leaves_the_other_half() {
     let text =
         format!("{}\n{wrong}\n{{\"header\":\n{nobody}\n{other}\n{{\"hea", point("1", "ada", 1, 60));
     let parts = read(Format::OpenMHealth, text.as_bytes(), None).unwrap();
-    assert_eq!(parts.len(), 2, "a part for each user");
+    assert_eq!(parts.len(), 3, "a part for each user, and one for the skipped points");
     assert_eq!(drafts(&parts, "Observation").len(), 2);
     let expected = [
         "MED-FILE-005 item 2.body.heart_rate",
