@@ -103,7 +103,8 @@ async fn a_joined_record_is_listed_and_split_by_message_id_1() {
         assert_eq!(found(&node, "Encounter", number).await.len(), 1);
         let path = format!("/api/v1/facilities/NORTH/wards/{ward}");
         let other = if number == "101" { "NORTH.202" } else { "NORTH.101" };
-        node.until(&path, |ward| ward.text.contains(family) && !ward.text.contains(other)).await;
+        let own = format!("NORTH.{number}");
+        node.until(&path, |ward| ward.text.contains(&own) && !ward.text.contains(other)).await;
     }
     assert_eq!((counts(&node, "101").await, counts(&node, "202").await), ([0; 4], [1, 2, 1, 1]));
     assert_eq!(allergens(&node, "101").await, ["Penicillin"]);
