@@ -56,7 +56,7 @@ pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observatio
         since: summary.received_at,
         earliest: dated,
         latest: dated,
-        is_initial: state.clock_step.map_or(state.last_received_at.is_none(), |one| one.is_initial),
+        is_initial: state.last_received_at.is_none(),
     };
     let drift = |step: &ClockStep| seen.saturating_sub(step.offset_micros).saturating_abs();
     if let Some(open) = state.clock_step.filter(|open| drift(open) <= LIVE_DELAY_MICROS_MAX) {
