@@ -182,7 +182,9 @@ pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction>
     }
     let (support, contradicted) = compare(subject, candidate, candidate.intent);
     let has_placeholder = own.iter().any(|one| theirs.iter().any(|other| one.is_same(other)));
-    let is_unconfirmed = has_placeholder && support < Support::Confirms;
+    // An id of another system may equal one of ours by chance.
+    let is_doubtful = candidate.intent == Intent::Reference && support < Support::Neutral;
+    let is_unconfirmed = is_doubtful || has_placeholder && support < Support::Confirms;
     contradicted
         .or_else(|| record_numbers_differ(own, theirs).then_some(Contradiction::RecordNumber))
         .or_else(|| is_unconfirmed.then_some(Contradiction::Unconfirmed))

@@ -40,6 +40,15 @@ pub(crate) fn is_secondary_placeholder(value: &str) -> bool {
         || SPECIMENS.contains(&value)
 }
 
+/// Whether a spreadsheet has rounded a long number, as in `1.23E+11`.
+pub(crate) fn is_rounded(text: &str) -> bool {
+    let is_number = |part: &str| {
+        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte))
+    };
+    let parts = text.split_once("E+").or_else(|| text.split_once("e+"));
+    parts.is_some_and(|(digits, exponent)| is_number(digits) && is_number(exponent))
+}
+
 /// Whether nine digits are no US social security number because a group is all zeros.
 pub(crate) fn is_unissued_social_security(value: &str) -> bool {
     value.len() == 9

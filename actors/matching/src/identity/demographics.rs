@@ -290,6 +290,14 @@ impl<'a> Differences<'a> {
         if differs(self.given) || differs(self.family) && !(agrees(self.given) || is_born_then) {
             return Some(Contradiction::Name);
         }
+        if self.may_be_twin() && weight(self.given) > 0 {
+            return Some(Contradiction::Name);
+        }
+        // Without a comparable given name, nothing outweighs another sex.
+        let is_named = !self.input.names.is_empty() && !self.record.names.is_empty();
+        if differs(self.sex) && is_named && !agrees(self.given) && !self.is_name_on_record {
+            return Some(Contradiction::Demographics);
+        }
         let suffix = if is_born_then { 1 } else { WEIGHT_LIMIT };
         let fields = [self.family, self.given, self.birth, self.sex, self.national_number];
         let total =
@@ -319,10 +327,17 @@ impl<'a> Differences<'a> {
             Agreement::Close => has_other_name,
             Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => {
                 has_other_name && has_other_number
+                    || self.may_be_twin() && differs(self.given)
                     || [self.family, self.given, self.sex].into_iter().all(differs)
             }
         };
         is_other.then_some(Contradiction::Demographics)
+    }
+
+    /// Whether one is from a multiple birth, and equal birth orders do not show the same child.
+    fn may_be_twin(&self) -> bool {
+        (self.record.birth_order.is_some() || self.input.birth_order.is_some())
+            && self.birth_order != Agreement::Same
     }
 
     fn has_temporary_name(&self) -> bool {
@@ -336,11 +351,10 @@ impl<'a> Differences<'a> {
         let is_born_then = self.birth == Agreement::Same;
         let is_given_same = self.given <= Agreement::Part;
         let fields = [self.given, self.birth, self.sex, self.suffix, self.national_number];
-        let is_twin = self.record.birth_order.is_some() || self.input.birth_order.is_some();
         if fields.into_iter().any(|found| weight(found) > 0)
             || weight(self.family) > 1 && !(is_given_same && is_born_then)
             || self.has_temporary_name() && self.input.describes_person()
-            || is_twin && self.birth_order != Agreement::Same && self.given != Agreement::Same
+            || self.may_be_twin() && self.given != Agreement::Same
         {
             return Support::Doubtful;
         }

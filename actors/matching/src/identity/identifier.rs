@@ -7,7 +7,8 @@ use schema_types::phi::Phi;
 use super::demographics::Support;
 use crate::numbers::register_of;
 use crate::placeholder::{
-    is_record_placeholder, is_secondary_placeholder, is_unissued_social_security, normalize,
+    is_record_placeholder, is_rounded, is_secondary_placeholder, is_unissued_social_security,
+    normalize,
 };
 
 /// Types of HL7 table 0203, and of national tables, for insurance numbers and documents.
@@ -96,6 +97,7 @@ impl PatientIdentifier {
                     || register == Some("social-security") && is_unissued_social_security(&value)
             }
         };
+        let is_placeholder = is_placeholder || is_rounded(identifier.value.expose());
         let is_authority_stated = !identifier.system.is_empty();
         let value = identifier.value.clone();
         Self { authority, is_authority_stated, register, value, kind, is_placeholder }

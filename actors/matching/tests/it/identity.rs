@@ -92,6 +92,8 @@ fn id_1_a_record_number_matches_unless_the_demographics_contradict_it() {
             ("71^A^MR | Hale^Nora | 1954-06-17 | F", "conflict"),
             ("71^A^MR | Whitlock^Piers", "conflict"),
             ("71^A^MR | Whitlock", "conflict"),
+            ("71^A^MR | Unknown^Male | | M", "conflict"),
+            ("71^A^MR | Иванов^Иван | 1984-06-17 | M", "conflict"),
             ("71^A^MR | Hale^Baby Girl | 2026-03-02 | F", "conflict"),
             ("71^A^MR | Trauma^Kilo | 1900-01-01 | U", "conflict"),
         ],
@@ -140,7 +142,13 @@ fn id_1_a_secondary_identifier_only_proposes_a_candidate() {
 #[test]
 fn id_1_placeholders_link_nothing() {
     let smith = "| Smith^John | 1961-04-12 | M";
-    for number in ["999-99-9999^^SS", "9999999999^NHS^NH", "123456789^^SS", "UNKNOWN^FUND^HC"] {
+    for number in [
+        "999-99-9999^^SS",
+        "9999999999^NHS^NH",
+        "123456789^^SS",
+        "UNKNOWN^FUND^HC",
+        "1.23E+11^C^MR",
+    ] {
         let (record, input) =
             (format!("1^A^MR {number} {smith}"), format!("2^B^MR {number} {smith}"));
         check(&[&record], Intent::Registration, &[(&input, "new"), (number, "conflict")]);
@@ -223,6 +231,8 @@ fn id_1_twins_are_two_patients() {
             ("71^A^MR | Hale^NorasGirl | 2026-03-02 | F | 2", "conflict"),
             ("71^A^MR | Hale^NorasGirlB | 2026-03-02 | F", "conflict"),
             ("71^A^MR | Hale^Rose | 2026-03-02 | F", "conflict"),
+            ("71^A^MR | Hale^Evy | 2026-03-02 | F", "conflict"),
+            ("71^A^MR | Hale^Baby Boy | 2026-03-02 | M", "conflict"),
             ("9^B^MR K5520917^FUND^HC | Hale^NorasGirl | 2026-03-02 | F", "new"),
         ],
     );

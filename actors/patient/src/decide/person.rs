@@ -23,9 +23,8 @@ pub(super) fn state_person(
     stated_at: Timestamp,
 ) -> Decided<bool> {
     let stated_at = stated_at.min(draft.context.now.plus_micros(FUTURE_TOLERANCE_MICROS));
-    if patch.details.other_names.len() > OTHER_NAMES_MAX {
-        return Err(Refusal::limit("too many names"));
-    }
+    // These are only for matching: the resource or message keeps all names.
+    patch.details.other_names.truncate(OTHER_NAMES_MAX);
     identity::keep_former(draft, &mut patch, stated_at);
     let before = draft.demographics();
     let mut after = before.clone();

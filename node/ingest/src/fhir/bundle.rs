@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use actors_patient::command::WriteMode;
+use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Target};
@@ -214,7 +215,10 @@ pub(crate) async fn plan_entry(
         }
     };
     if let (Some(condition), Some(resource)) = (condition, &entry.resource) {
-        whom::check_condition((&exchange.gateway, snapshot), (&id, condition), resource).await?;
+        let intent =
+            if entry.method == Method::Put { Intent::Update } else { Intent::Registration };
+        let sent = (resource, intent);
+        whom::check_condition((&exchange.gateway, snapshot), (&id, condition), sent).await?;
     }
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
     if names.found.contains(&entry.index) {

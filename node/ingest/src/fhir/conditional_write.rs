@@ -2,6 +2,7 @@
 //! and 3.1.0.7.1). However many callers race with one condition, they end at one resource.
 
 use actors_patient::command::WriteMode;
+use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_fhir::FhirError;
@@ -67,7 +68,8 @@ pub(super) async fn update(
                 return Err(problem.with_status(400).into());
             }
             (Some(id), _) => {
-                whom::check_condition((gateway, &*snapshot), (id, query), &sent).await?;
+                whom::check_condition((gateway, &*snapshot), (id, query), (&sent, Intent::Update))
+                    .await?;
                 (WriteMode::Update, None)
             }
             (None, own) => {

@@ -5,7 +5,7 @@ use actors_patient::Patient;
 use actors_store::Snapshot;
 use schema_fhir::Resource;
 use schema_types::ids::EntityId;
-use schema_types::patient::Demographics;
+use schema_types::patient::{Demographics, Stated};
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
@@ -18,10 +18,15 @@ const LISTS: [&str; 3] = ["name", "address", "telecom"];
 
 /// Members of a Patient that were stated after a time.
 fn stated_after(person: &Demographics, at: Timestamp) -> Vec<&'static str> {
+    // A value that a document filled in has no time, and is in no resource yet.
+    fn time<T>(field: &Stated<T>) -> Timestamp {
+        let is_filled_in = field.value.is_some() && field.stated_at == Timestamp::MIN;
+        if is_filled_in { Timestamp::MAX } else { field.stated_at }
+    }
     let stated = [
-        (person.name.stated_at, &["name"][..]),
-        (person.birth_date.stated_at, &["birthDate"]),
-        (person.sex.stated_at, &["gender"]),
+        (time(&person.name), &["name"][..]),
+        (time(&person.birth_date), &["birthDate"]),
+        (time(&person.sex), &["gender"]),
         (person.address.stated_at, &["address"]),
         (person.phone.stated_at, &["telecom"]),
         (person.deceased_at.stated_at, &["deceasedBoolean", "deceasedDateTime"]),

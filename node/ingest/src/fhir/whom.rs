@@ -136,7 +136,7 @@ pub(crate) fn about_a_stranger(index: usize) -> ApiError {
 pub(super) async fn check_condition(
     (gateway, snapshot): (&Gateway, &dyn Snapshot),
     (id, condition): (&str, &str),
-    resource: &Resource,
+    (resource, intent): (&Resource, Intent),
 ) -> Result<(), ApiError> {
     if resource.resource_type() != "Patient" {
         return Ok(());
@@ -144,7 +144,7 @@ pub(super) async fn check_condition(
     let stated = pairs(condition)?;
     let tokens = stated.iter().filter(|(name, _)| name.starts_with("identifier"));
     let values: Vec<&str> = tokens.flat_map(|(_, token)| token.split([',', '|'])).collect();
-    let selected = (&gateway.patient(id), Intent::Update);
+    let selected = (&gateway.patient(id), intent);
     let described = DescribedPatient::of(resource.value());
     let selects = |value: &str| values.contains(&value);
     match described.verify((gateway, snapshot), selected, &selects).await? {

@@ -1,6 +1,7 @@
 //! Create, update and delete of one resource.
 
 use actors_patient::command::WriteMode;
+use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use schema_fhir::{FhirError, Resource};
 use schema_types::audit::{AuditAction, AuditOutcome};
@@ -130,7 +131,8 @@ async fn try_to_create(
     if let Some(query) = if_none_exist {
         let condition = (resource_type, query);
         if let Some(id) = conditional_write::only_match(gateway, &*snapshot, condition).await? {
-            super::whom::check_condition((gateway, &*snapshot), (&id, query), resource).await?;
+            let sent = (resource, Intent::Registration);
+            super::whom::check_condition((gateway, &*snapshot), (&id, query), sent).await?;
             let tenant = &gateway.tenant;
             let owner = index::owner(&*snapshot, tenant, resource_type, &id).await?;
             let directory = || gateway.directory(resource_type);

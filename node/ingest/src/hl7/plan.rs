@@ -12,7 +12,7 @@ use schema_hl7::{Header, Hl7Error, MessageContent, MessagePosition, PatientIdent
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, Provenance};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EncounterId, EntityId, MessageDigest, ObservationId};
-use schema_types::patient::{DemographicsPatch, Identifier};
+use schema_types::patient::{DemographicsPatch, FieldUpdate, Identifier};
 use schema_types::time::Timestamp;
 use schema_wire::journal::StoredBody;
 
@@ -216,11 +216,12 @@ impl Planner<'_> {
         (at, provenance): (Timestamp, Provenance),
     ) -> Result<(), MessageFailure> {
         let RecordMerge { survivor, retired, is_renumbering } = merge;
+        self.may_defer_identity = false;
         check_identifiers(&survivor.patch.identifiers, "PID", 3)?;
         check_identifiers(&retired.patch.identifiers, "MRG", 1)?;
         let (kept, gone) = (
             self.find(&survivor, Intent::Update).await?,
-            self.find(&retired, Intent::Update).await?,
+            self.find(&retired, Intent::Reference).await?,
         );
         let stated_at = survivor.stated_at;
         let patch = self.patch(survivor.patch, &kept);
@@ -229,7 +230,9 @@ impl Planner<'_> {
             self.plan.steps.push(step);
             return Ok(());
         }
-        let known = self.patch(retired.patch, &gone);
+        // MRG-7 only confirms which record is meant.
+        let known =
+            self.patch(DemographicsPatch { name: FieldUpdate::Keep, ..retired.patch }, &gone);
         let mut steps = vec![self.adt_step(&kept.patient, patch, stated_at)];
         if kept.patient == gone.patient {
             if !is_renumbering && !kept.is_known {

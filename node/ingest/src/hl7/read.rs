@@ -4,9 +4,13 @@
 use std::sync::Arc;
 
 use schema_hl7::charset::Charset;
+use schema_hl7::message::Segment;
 use schema_hl7::time::SourceZone;
 use schema_hl7::typed::decode_under;
-use schema_hl7::{DecodeContext, DecodedMessage, Header, Hl7Error, Message, MessagePosition};
+use schema_hl7::{
+    DecodeContext, DecodedMessage, Header, Hl7Error, Message, MessageContent, MessagePosition,
+    PatientIdentity,
+};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
 use schema_types::source::SourceProfile;
@@ -80,7 +84,44 @@ impl ReadableMessage {
         if gateway.limits.accepts_test_data {
             header.processing_id.clear();
         }
-        decode_under(header, &self.message, &context, &|obx| !maps.is_no_result(kind, obx))
+        let is_result = |obx: &Segment<'_>| !maps.is_no_result(kind, obx);
+        let mut decoded = decode_under(header, &self.message, &context, &is_result)?;
+        self.separate_authorities(&mut decoded);
+        Ok(decoded)
+    }
+
+    /// Names an authority by its universal id where its namespace stands for another authority
+    /// here, so that equal numbers of two hospitals stay two patients (ID-1).
+    fn separate_authorities(&self, decoded: &mut DecodedMessage) {
+        let (known, facility) = (&self.knowledge.authorities, &self.header.sending_facility);
+        for (at, names) in decoded.authorities.iter().enumerate() {
+            // The decoder has separated further uses of one namespace within the message.
+            let is_first =
+                decoded.authorities[..at].iter().all(|one| one.namespace != names.namespace);
+            if !is_first || !known.means_another(names, facility) {
+                continue;
+            }
+            for person in identities_mut(&mut decoded.payload) {
+                let all = person.numbers.iter_mut().chain(&mut person.patch.identifiers);
+                for identifier in all.filter(|one| one.system == names.namespace) {
+                    identifier.system.clone_from(&names.universal);
+                }
+            }
+        }
+    }
+}
+
+fn identities_mut(payload: &mut MessageContent) -> Vec<&mut PatientIdentity> {
+    match payload {
+        MessageContent::Adt(people) => people.iter_mut().map(|one| &mut one.patient).collect(),
+        MessageContent::Observations(people) => {
+            people.iter_mut().map(|one| &mut one.patient).collect()
+        }
+        MessageContent::Merge { merges, .. } => {
+            merges.iter_mut().flat_map(|merge| [&mut merge.survivor, &mut merge.retired]).collect()
+        }
+        MessageContent::Unlink { first, second, .. } => vec![first, second],
+        MessageContent::Archived | MessageContent::Nothing => Vec::new(),
     }
 }
 

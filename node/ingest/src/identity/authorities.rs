@@ -90,6 +90,12 @@ impl Authorities {
         Some((if is_free { namespace } else { local() }, root))
     }
 
+    /// Whether a facility's namespace stands for another authority than the universal id with it.
+    pub(crate) fn means_another(&self, names: &AuthorityNames, facility: &str) -> bool {
+        let root = self.root_within(&names.namespace, facility);
+        self.uri(&root).is_some() && !self.are_same(&root, &names.universal)
+    }
+
     /// Every name that was learned or stated: the name, the facility whose own it is or nothing,
     /// and what stands for the authority.
     pub(crate) fn names(&self) -> impl Iterator<Item = (&str, &str, &str)> {

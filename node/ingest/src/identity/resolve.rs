@@ -198,7 +198,11 @@ impl PatientResolver<'_> {
     }
 
     fn key_of(&self, identifier: &Identifier) -> EntityId {
-        self.gateway.patient(&qualified_name(self.assigner(identifier), identifier.value.expose()))
+        let assigner = match identifier.system.is_empty() {
+            true => self.facility.to_owned(),
+            false => self.knowledge.authorities.kept_system(&identifier.system, self.facility),
+        };
+        self.gateway.patient(&qualified_name(&assigner, identifier.value.expose()))
     }
 
     /// The index rows of patients with the value of an identifier. Account, visit and member numbers

@@ -61,7 +61,7 @@ impl Decoder<'_> {
             .ok_or_else(|| Hl7Error::field_missing(missing))
     }
 
-    /// The record that an MRG segment retires.
+    /// The record that an MRG segment retires, with its name if MRG-7 states one.
     pub(super) fn retired(
         &self,
         mrg: &Segment<'_>,
@@ -70,7 +70,9 @@ impl Decoder<'_> {
         let mut identifiers = self.identifiers_of(&mrg.field(1), "");
         identifiers.extend(self.identifiers_of(&mrg.field(4), ""));
         let missing = mrg.position().with_field(1);
-        let patch = DemographicsPatch { identifiers: identifiers.clone(), ..Default::default() };
+        let name = name_of(&mrg.field(7));
+        let patch =
+            DemographicsPatch { identifiers: identifiers.clone(), name, ..Default::default() };
         self.person(identifiers, &[], patch, stated_at)
             .ok_or_else(|| Hl7Error::field_missing(missing))
     }
@@ -114,7 +116,7 @@ impl Decoder<'_> {
                 continue;
             }
             self.note_assigner(&repetition);
-            let system = self.known_as(assigner_of(&repetition));
+            let system = self.known_as(self.distinct_assigner(&repetition));
             let stated = repetition.component(5).value();
             let by_authority = || self.context.profile.numbers.get(&system).cloned();
             let type_code = match stated.is_empty() {
@@ -124,6 +126,17 @@ impl Decoder<'_> {
             found.push(Identifier { system, value: Phi::new(value), type_code });
         }
         found
+    }
+
+    /// CX.4 by its universal id, if the message has used its namespace for another authority.
+    fn distinct_assigner(&self, identifier: &FieldPart<'_>) -> String {
+        let (name, universal) =
+            (assigner_of(identifier), identifier.component(4).subcomponent(2).value());
+        let noted = self.authorities.borrow();
+        let first = noted.iter().find(|names| names.namespace == name);
+        let is_other =
+            !universal.is_empty() && first.is_some_and(|first| first.universal != universal);
+        if is_other { universal } else { name }
     }
 
     /// Notes the names that CX.4 gives to one authority.

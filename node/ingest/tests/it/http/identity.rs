@@ -136,3 +136,37 @@ async fn id_1_pat_13_replacing_a_person_by_id_needs_if_match() {
     node.send("PUT", "/fhir/Patient/p1", &headers, other.to_string()).await.expect(200);
     assert_eq!(family_name(&node, "p1").await, "Whitlock");
 }
+
+#[tokio::test]
+async fn id_1_a_conditional_create_does_not_find_a_twin() {
+    let node = Node::new().await;
+    node.post("/fhir/Patient", &described("1", ["Hale", "Ivy"], "2019-03-02")).await.expect(201);
+    let headers = [TREATS, &[("if-none-exist", "identifier=urn:hospital|1")]].concat();
+    for (given, status) in [("Ivy", 200), ("Rose", 409)] {
+        let body = described("1", ["Hale", given], "2019-03-02").to_string();
+        node.send("POST", "/fhir/Patient", &headers, body).await.expect(status);
+    }
+}
+
+#[tokio::test]
+async fn id_1_one_namespace_with_two_oids_is_two_authorities() {
+    let node = Node::new().await;
+    let pid = |oid: u32, name: &str| format!("PID|1||5^^^EPI&2.999.{oid}&ISO^MR||{name}");
+    assert!(send(&node, ("ADT^A28", 1), &pid(1, "Hale^Nora")).await);
+    assert!(send(&node, ("ADT^A28", 2), &pid(2, "Whitlock^Piers")).await);
+    for (minute, oid, family) in [(3, 1, "Hale"), (4, 2, "Whitlock")] {
+        assert!(send(&node, ("ORU^R01", minute), &pid(oid, "")).await);
+        let found = node.get(&format!("/fhir/Observation?patient.family={family}")).await;
+        assert_eq!(found.expect(200).at("/total"), 1, "{family}");
+    }
+}
+
+#[tokio::test]
+async fn id_1_a_merge_checks_the_prior_name() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await);
+    assert!(send(&node, ("ADT^A28", 2), "PID|1||73^^^NORTH^MR||Whitlock^Piers").await);
+    let merge = |name: &str| format!("{NORA}\rMRG|73^^^NORTH^MR||||||{name}");
+    assert!(!send(&node, ("ADT^A40", 3), &merge("Pryce^Nora")).await);
+    assert!(send(&node, ("ADT^A40", 4), &merge("Whitlock^Piers")).await);
+}

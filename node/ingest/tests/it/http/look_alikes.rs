@@ -92,7 +92,7 @@ impl History {
     async fn new(seed: u64) -> Self {
         let node = Node::new().await;
         let profile = json!({ "table": formats::TABLE_MAPPING });
-        node.put("/api/v1/sources/scales", &profile).await.expect(200);
+        node.post("/api/v1/sources/scales", &profile).await.expect(200);
         let history = Self { node, rng: SeededRng::new(seed), sent: vec![], registered: [].into() };
         // Teaches the two names of the authority.
         let first = person(1, ["Abara", "Chike"], "1970-05-06", "M").pid();
