@@ -87,7 +87,7 @@ impl Scan<'_> {
             self.pause().await?;
         }
         tenants.insert(self.gateway.tenant.clone());
-        // The rows of a corrupt record may look like orphans, and must survive until it is restored.
+        // The rows of a corrupt record may look like orphans, and must not be removed.
         let is_intact =
             self.findings.report().differences.iter().all(|one| one.repaired == one.count);
         for tenant in tenants {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use actors_runtime::scan::SearchRow;
 use actors_runtime::{Host as _, trail};
@@ -55,7 +54,7 @@ async fn index(world: &World, repair: bool) -> ComponentCheck {
     let job = Job::default();
     job.start(&world.gateway, &caller(), repair).await.unwrap();
     while job.report().state != FINISHED {
-        tokio::time::sleep(Duration::from_millis(2)).await;
+        tokio::task::yield_now().await;
     }
     job.report().components.remove(0)
 }

@@ -142,7 +142,8 @@ impl World {
     pub(crate) async fn put(&self, resources: impl IntoIterator<Item = Value>) {
         let entry = |one: Value| {
             let [kind, id] = ["resourceType", "id"].map(|name| one[name].as_str().unwrap());
-            json!({ "request": { "method": "PUT", "url": format!("{kind}/{id}") }, "resource": one })
+            let url = format!("{kind}/{id}");
+            json!({ "request": { "method": "PUT", "url": url }, "resource": one })
         };
         self.transact(resources.into_iter().map(entry).collect()).await;
     }

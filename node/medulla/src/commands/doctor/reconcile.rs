@@ -34,9 +34,10 @@ pub(super) struct ReconcileArguments {
     #[arg(long, requires = "reconcile")]
     dry_run: bool,
     /// Address of a running node; the default without --data or --config [env: MEDULLA_TO]
-    #[arg(long, value_name = "URL", requires = "reconcile", conflicts_with_all = ["data", "config"])]
+    #[arg(long, value_name = "URL", requires = "reconcile")]
+    #[arg(conflicts_with_all = ["data", "config"])]
     to: Option<String>,
-    /// Configuration file of a stopped node, needed if it sets a tenant, views or other folders
+    /// Configuration file of a stopped node, needed if it sets a tenant, views or folders
     #[arg(long, value_name = "FILE", requires = "reconcile")]
     config: Option<PathBuf>,
     /// The caller, for the audit log [env: MEDULLA_PRINCIPAL]
