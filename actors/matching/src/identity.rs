@@ -240,7 +240,12 @@ fn assess(subject: &Subject, (at, candidate): (usize, &Candidate), link: Link) -
     let objection = contradicted.or_else(|| {
         let is_confirmed_number =
             link.kind == IdentifierKind::MedicalRecord && support == Support::Confirms;
-        if is_own_number && (link.kind.is_record_number() || intent.may_correct()) {
+        let is_bare = !(link.is_exact && link.has_authority) && link.kind.is_record_number();
+        let is_anchored =
+            |record: &Traits| Differences::between(record, &subject.traits).is_anchored();
+        if is_bare && !intent.may_correct() && !candidate.records.iter().any(is_anchored) {
+            Some(Contradiction::Unconfirmed)
+        } else if is_own_number && (link.kind.is_record_number() || intent.may_correct()) {
             None
         } else if has_other_record_number && !is_confirmed_number {
             Some(Contradiction::RecordNumber)

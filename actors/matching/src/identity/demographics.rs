@@ -334,6 +334,13 @@ impl<'a> Differences<'a> {
         is_other.then_some(Contradiction::Demographics)
     }
 
+    /// Whether family name or birth date agree, or one of the two describes no person. Equal digits
+    /// without a common authority need that much.
+    pub(super) fn is_anchored(&self) -> bool {
+        let is_described = self.record.describes_person() && self.input.describes_person();
+        !is_described || self.is_name_on_record || agrees(self.family) || agrees(self.birth)
+    }
+
     /// Whether one is from a multiple birth, and equal birth orders do not show the same child.
     fn may_be_twin(&self) -> bool {
         (self.record.birth_order.is_some() || self.input.birth_order.is_some())

@@ -181,7 +181,16 @@ fn id_1_equal_digits_without_an_authority_are_not_enough() {
             ("71^A^MR | Whitlock^Piers | 1950-01-09 | M", "match 0"),
         ],
     );
-    check(&[NORA], Intent::Reference, &[(outsider, "conflict"), ("71 | Hale^Nora", "match 0")]);
+    check(
+        &[NORA],
+        Intent::Reference,
+        &[
+            (outsider, "conflict"),
+            ("71 | Hale^Nora", "match 0"),
+            ("71 | Pike^Nora", "conflict"),
+            ("71 | 山田^花子", "conflict"),
+        ],
+    );
     check(
         &[outsider, NORA],
         Intent::Reference,

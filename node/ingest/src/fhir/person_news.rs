@@ -4,8 +4,10 @@
 use actors_patient::Patient;
 use actors_store::Snapshot;
 use schema_fhir::Resource;
+use schema_fhir::extract::demographics;
 use schema_types::ids::EntityId;
-use schema_types::patient::{Demographics, Stated};
+use schema_types::patient::{Demographics, FieldUpdate, PersonName, Stated};
+use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
@@ -16,17 +18,27 @@ use crate::gateway::Gateway;
 /// Members that are lists, of which the first one is what other interfaces know.
 const LISTS: [&str; 3] = ["name", "address", "telecom"];
 
-/// Members of a Patient that were stated after a time.
-fn stated_after(person: &Demographics, at: Timestamp) -> Vec<&'static str> {
-    // A value that a document filled in has no time, and is in no resource yet.
-    fn time<T>(field: &Stated<T>) -> Timestamp {
-        let is_filled_in = field.value.is_some() && field.stated_at == Timestamp::MIN;
-        if is_filled_in { Timestamp::MAX } else { field.stated_at }
+/// Members of a Patient resource, written at a time, for which the record has a newer value.
+fn stated_after(person: &Demographics, at: Timestamp, resource: &Value) -> Vec<&'static str> {
+    // A document states name, birth date and sex without a time, so that any registration replaces
+    // them, even one that was stated before the document arrived.
+    fn time<T>(field: &Stated<T>, written: &FieldUpdate<T>, same: fn(&T, &T) -> bool) -> Timestamp {
+        let is_outdated = match (&field.value, written) {
+            (Some(value), FieldUpdate::Set(written)) => !same(value, written),
+            (Some(_), FieldUpdate::Keep | FieldUpdate::Clear) => field.stated_at == Timestamp::MIN,
+            (None, _) => false,
+        };
+        if is_outdated { Timestamp::MAX } else { field.stated_at }
     }
+    let written = demographics(resource);
+    let is_same_name = |a: &Phi<PersonName>, b: &Phi<PersonName>| {
+        let (a, b) = (a.expose(), b.expose());
+        a.family == b.family && a.given == b.given
+    };
     let stated = [
-        (time(&person.name), &["name"][..]),
-        (time(&person.birth_date), &["birthDate"]),
-        (time(&person.sex), &["gender"]),
+        (time(&person.name, &written.name, is_same_name), &["name"][..]),
+        (time(&person.birth_date, &written.birth_date, PartialEq::eq), &["birthDate"]),
+        (time(&person.sex, &written.sex, PartialEq::eq), &["gender"]),
         (person.address.stated_at, &["address"]),
         (person.phone.stated_at, &["telecom"]),
         (person.deceased_at.stated_at, &["deceasedBoolean", "deceasedDateTime"]),
@@ -42,10 +54,10 @@ fn stated_after(person: &Demographics, at: Timestamp) -> Vec<&'static str> {
 pub(super) async fn has_news(
     (gateway, snapshot): (&Gateway, &dyn Snapshot),
     patient: &EntityId,
-    written_at: Timestamp,
+    (written_at, resource): (Timestamp, &Value),
 ) -> Result<bool, ApiError> {
     let known = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
-    Ok(!stated_after(&known.state.demographics, written_at).is_empty())
+    Ok(!stated_after(&known.state.demographics, written_at, resource).is_empty())
 }
 
 /// The resource with what was said since. Its version is then that of the person, as for those
@@ -59,7 +71,7 @@ pub(crate) async fn as_known(
     written: FoundResource,
 ) -> Result<FoundResource, ApiError> {
     let loaded = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
-    let newer = stated_after(&loaded.state.demographics, written.updated_at);
+    let newer = stated_after(&loaded.state.demographics, written.updated_at, &written.resource);
     if newer.is_empty() {
         return Ok(written);
     }

@@ -228,7 +228,8 @@ async fn addressed(
     let is_followed = match &holder {
         Some(holder) if shown.is_none() && is_person => {
             let means = (&exchange.gateway, snapshot);
-            person_news::has_news(means, owner, holder.written_at).await?
+            let resource = claim.former.as_ref().map_or(&Value::Null, |(_, resource)| resource);
+            person_news::has_news(means, owner, (holder.written_at, resource)).await?
         }
         Some(_) => shown.is_some(),
         None => is_person,
@@ -328,7 +329,13 @@ pub(super) fn write(
         let position = &observation.provenance.position;
         observation.provenance.position = format!("{}{position}", wanted.prefix);
     }
-    write.demographics = facts.demographics.take().map(|patch| (patch, exchange.received_at));
+    write.demographics = facts.demographics.take().map(|mut patch| {
+        if write.subject.is_some() {
+            // The actor takes these from the subject, as values that a registration may replace.
+            (patch.name, patch.birth_date, patch.sex) = Default::default();
+        }
+        (patch, exchange.received_at)
+    });
     write.encounter = encounter_fact(exchange, wanted, facts);
     write.device_links = device_links(exchange, facts);
     write.marks = facts.marks.take().unwrap_or_default();

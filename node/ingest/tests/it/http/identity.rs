@@ -170,3 +170,20 @@ async fn id_1_a_merge_checks_the_prior_name() {
     assert!(!send(&node, ("ADT^A40", 3), &merge("Pryce^Nora")).await);
     assert!(send(&node, ("ADT^A40", 4), &merge("Whitlock^Piers")).await);
 }
+
+#[tokio::test]
+async fn a_delayed_registration_replaces_the_name_that_a_file_gave() {
+    let node = Node::new().await;
+    let document = r#"<ClinicalDocument xmlns="urn:hl7-org:v3"><id root="2.999.2" extension="1"/>
+        <code code="34133-9" codeSystem="2.16.840.1.113883.6.1"/><title>Summary</title>
+        <effectiveTime value="202611220800+0000"/><recordTarget><patientRole>
+        <id root="2.999.1" extension="5"/><patient><name><given>Nora</given><family>Hail</family>
+        </name><birthTime value="19840617"/></patient></patientRole></recordTarget>
+        </ClinicalDocument>"#;
+    node.send("POST", "/api/v1/files?source=clinic", TREATS, document).await.expect(200);
+    let pid = |name: &str| format!("PID|1||5^^^&2.999.1&ISO^MR||{name}||19840617");
+    assert!(!send(&node, ("ADT^A04", 1), &format!("{}\rPV1|1|O", pid("Hail^Piers"))).await);
+    assert!(send(&node, ("ADT^A31", 2), &pid("Hale^Nora")).await);
+    let found = node.get("/fhir/Patient?identifier=5").await.expect(200);
+    assert_eq!(found.at("/entry/0/resource/name/0/family"), "Hale");
+}
