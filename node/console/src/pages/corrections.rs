@@ -22,8 +22,13 @@ use crate::words;
 const EXAMINED_MAX: usize = 500;
 
 /// The address of the page for one patient.
-pub(super) fn address(patient: &str) -> String {
+fn address(patient: &str) -> String {
     format!("/console/corrections?patient={}", encoded(patient))
+}
+
+/// The link from a patient's chart to this page.
+pub(super) fn link(patient: &str) -> Markup {
+    html! { p."no-print" { a href=(address(patient)) { "Correct misfiled data" } } }
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {

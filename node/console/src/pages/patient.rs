@@ -123,10 +123,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
                 (part("trail", chart.trail(&trail)))
                 (part("images", chart.images()))
                 (part("devices", chart.devices()))
-                (part("record", chart.record()))
-                p."no-print" {
-                    a href=(super::corrections::address(&view.patient)) { "Correct misfiled data" }
-                }
+                (part("record", chart.record())) (super::corrections::link(&view.patient))
             }
         }
     };

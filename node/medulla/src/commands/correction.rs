@@ -24,7 +24,7 @@ const USUAL_PURPOSE: &str = "HOPERAT";
 pub(crate) enum CorrectionCommand {
     /// Move results, documents or studies to the right patient
     #[command(after_help = "Example:\n  medulla correction move DiagnosticReport/r1 \
-        --patient 4711 --target 4712 --reason 'Specimen was mislabelled'")]
+        --patient N000012 --target N000013 --reason 'Specimen was mislabelled'")]
     Move {
         #[command(flatten)]
         selection: Selection,
@@ -36,7 +36,7 @@ pub(crate) enum CorrectionCommand {
     },
     /// Remove results, documents or studies from a record
     #[command(after_help = "Example:\n  medulla correction retract ImagingStudy/s1 \
-        --patient 4711 --reason 'Wrong patient'")]
+        --patient N000012 --reason 'Wrong patient'")]
     Retract {
         #[command(flatten)]
         selection: Selection,
@@ -44,7 +44,7 @@ pub(crate) enum CorrectionCommand {
         change: Change,
     },
     /// Give a person who was joined into another's record a record of their own
-    #[command(after_help = "Example:\n  medulla correction split 4711 --person 2 \
+    #[command(after_help = "Example:\n  medulla correction split N000012 --person 2 \
         --reason 'Two people' --dry-run")]
     Split(SplitArguments),
     /// Undo a move, retraction or split
@@ -57,7 +57,7 @@ pub(crate) enum CorrectionCommand {
         change: Change,
     },
     /// List corrections, latest first
-    #[command(after_help = "Example:\n  medulla correction list --patient 4711")]
+    #[command(after_help = "Example:\n  medulla correction list --patient N000012")]
     List(ListArguments),
     /// List records that may contain more than one person, with each person's source messages
     #[command(after_help = "Reads the journal of every record unless --patient is given.\n\n\

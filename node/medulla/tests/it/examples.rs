@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use crate::{Served, medulla, text};
 
 /// How examples begin that are not run at all, and why.
-const UNTRIED: [(&str, &str); 23] = [
+const UNTRIED: [(&str, &str); 27] = [
     ("medulla account end", "needs somebody who logged in"),
     ("medulla account factor", "needs somebody who logged in"),
     ("medulla account lock", "needs somebody who logged in"),
@@ -21,6 +21,10 @@ const UNTRIED: [(&str, &str); 23] = [
     ("medulla audit reviewed", "needs an emergency, and so somebody who logged in"),
     ("medulla backup --follow", "runs until somebody ends it"),
     ("medulla bench", "a program of its own measures, for minutes"),
+    ("medulla correction move", "needs the id of a misfiled report"),
+    ("medulla correction retract", "needs the id of a misfiled study"),
+    ("medulla correction revert", "needs the id of a correction"),
+    ("medulla correction split", "needs a record that an earlier release joined"),
     ("medulla demo", "plays a whole day; another test runs a short one"),
     ("medulla deidentify ./studies", "needs images; node-deidentify has some"),
     ("medulla emergency", "needs TLS and somebody who logged in"),

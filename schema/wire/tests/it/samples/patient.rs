@@ -443,14 +443,6 @@ fn full_state() -> PatientState {
     }
 }
 
-/// What a state has beside the full one since there are marks.
-fn state_of_marks() -> PatientState {
-    PatientState {
-        marks: BTreeMap::from([(condition_meta().key, marks())]),
-        ..PatientState::default()
-    }
-}
-
 /// The variants that the full state does not have.
 fn state_of_variants() -> PatientState {
     let stay = |status, second| Encounter {
@@ -490,9 +482,10 @@ fn state_of_variants() -> PatientState {
 
 /// An empty state, one with everything, and one with the other variants.
 pub(crate) fn states() -> Vec<Named<PatientState>> {
+    let marks = BTreeMap::from([(condition_meta().key, marks())]);
     vec![
         ("patient-state-variants", state_of_variants()),
-        ("patient-state-marked", state_of_marks()),
+        ("patient-state-marked", PatientState { marks, ..PatientState::default() }),
         ("patient-state-empty", PatientState::default()),
         ("patient-state-full", full_state()),
         ("patient-state-statements", state_of_statements()),
