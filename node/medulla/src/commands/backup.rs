@@ -144,16 +144,17 @@ fn conclude(
     let (is_sound, records) = (report.is_ok(), report.records());
     let checked = match (report.shards.iter().all(|shard| shard.ok), report.without_logs()) {
         (true, Some(what)) => format!("no audit log was checked: {what}"),
+        (true, None) if !is_sound => format!("{records} audit records"),
         (true, None) => format!("{records} audit records, every one verifies"),
         (false, _) => format!("{records} audit records, NOT all of them verify"),
     };
+    for problem in &report.problems {
+        screen.say(format!("FAILED: {problem}"));
+    }
     screen.say(format!("{}: {files} files, {bytes} bytes, {checked}", folder.display()));
     let images = images.map(|images| tell_images(&images, screen));
     if images.is_none() && report.folder.has_store() {
         screen.say("images were excluded: none was copied or checked");
-    }
-    for problem in &report.problems {
-        screen.say(format!("FAILED: {problem}"));
     }
     let log = replayed.map(|replayed| tell_log(&replayed, screen));
     screen.say(format!("took {seconds} s"));
