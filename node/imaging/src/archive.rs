@@ -6,11 +6,13 @@
 
 mod access;
 mod admit;
+mod commitment;
 mod filing;
 mod find;
 mod get;
 mod put;
 mod reject;
+mod renumbering;
 mod steps;
 mod summary;
 
@@ -58,6 +60,7 @@ pub struct Archive {
     pub(crate) objects: Arc<dyn Objects>,
     pub(crate) growing: Arc<GrowingStudies>,
     pub(crate) options: Arc<ArchiveOptions>,
+    renumberings: Arc<renumbering::Renumberings>,
 }
 
 impl std::fmt::Debug for Archive {
@@ -73,7 +76,8 @@ impl Archive {
     /// An archive over a place for objects.
     #[must_use]
     pub fn new(gateway: Gateway, objects: Arc<dyn Objects>) -> Self {
-        Self { gateway, objects, growing: Arc::default(), options: Arc::default() }
+        let (growing, options, renumberings) = Default::default();
+        Self { gateway, objects, growing, options, renumberings }
     }
 
     /// The same archive with other settings.

@@ -11,9 +11,12 @@
 //! | `image-found` | which attribute, its value, study | nothing |
 //! | `image-day` | day of the study, study | nothing |
 //! | `image-rejected` | study, instance | [`Rejection`] |
+//! | `image-barred` | instance, study | the study, if it rejected the instance as misfiled |
+//! | `image-refused` | instance, digest; of no patient | [`RefusedFile`] |
 //! | `image-news` | study | when something came that its record does not count yet |
 
 mod refile;
+mod refusals;
 mod rejections;
 mod scan;
 
@@ -24,6 +27,7 @@ use bytes::Bytes;
 use chrono::{Datelike as _, NaiveDate};
 use dicom_dictionary_std::tags;
 use schema_dicom::Attributes;
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -32,7 +36,10 @@ use crate::limits::INDEX_ROWS_MAX;
 use crate::objects::{ObjectKey, ObjectName};
 
 pub(crate) use refile::refile;
-pub(crate) use rejections::{Reason, Rejection, clear_rejection, rejection_row, rejections};
+pub(crate) use refusals::{RefusedFile, refusal_row, refusals};
+pub(crate) use rejections::{
+    Reason, Rejection, barred_row, barring_studies, clear_rejection, rejection_row, rejections,
+};
 pub(crate) use scan::{IndexedFile, Scan};
 
 const STUDY: &str = "image-study";
@@ -43,6 +50,8 @@ const UID: &str = "image-uid";
 const FOUND: &str = "image-found";
 const DAY: &str = "image-day";
 const REJECTION: &str = "image-rejected";
+const BARRED: &str = "image-barred";
+const REFUSED: &str = "image-refused";
 const NEWS: &str = "image-news";
 
 /// Attributes by whose whole value studies are found.
@@ -101,6 +110,12 @@ pub(crate) struct InstanceRecord {
 }
 
 impl InstanceRecord {
+    /// Logs that its file is missing or corrupt.
+    pub(crate) fn report_lost(&self) {
+        let (code, file) = (ErrorCode::DicomFileLost, self.object());
+        tracing::error!(%code, ?file, "the file of an image is missing or corrupt");
+    }
+
     /// The name of its file.
     pub(crate) fn object(&self) -> ObjectName {
         self.key.name(&self.digest)

@@ -25,6 +25,8 @@ pub const READS_PER_SNAPSHOT_MAX: usize = 100;
 pub const CONFLICT_RETRIES_MAX: usize = 8;
 /// Records that were merged into one patient, directly or not.
 pub const MERGED_RECORDS_MAX: usize = 1_000;
+/// Patients with several record numbers whose history is cached; others are read again.
+pub const RENUMBERED_PATIENTS_MAX: usize = 10_000;
 /// Bytes at the start of a file in which its transfer syntax is expected.
 pub const FILE_META_BYTES: usize = 1_024;
 /// Bytes of a file that are in memory while it is verified.

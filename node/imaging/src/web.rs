@@ -20,6 +20,7 @@ mod frames;
 pub mod limits;
 mod looks;
 mod multipart;
+mod partial;
 mod pictures;
 mod reject;
 mod retrieve;

@@ -52,6 +52,10 @@ impl Archive {
             Some((owner, Reason::Deleted)) if !is_resend => Some(owner),
             Some((_, reason)) => return Err(rejected_error(reason)),
         };
+        if existing.is_none() {
+            let barring = index::barring_studies(&*snapshot, tenant, &at.instance).await?;
+            Box::pin(self.check_not_barred(arriving, barring)).await?;
+        }
         let study = match self.study(&*snapshot, &at.study).await? {
             Some(study) => study,
             None => Box::pin(self.create_study(caller, arriving)).await?,
@@ -72,6 +76,28 @@ impl Archive {
         Ok(Admission { study, existing, reinstates })
     }
 
+    /// Rejects an instance that another study of the same patient has rejected as misfiled. IOCM
+    /// gives a replacement a new SOP Instance UID.
+    async fn check_not_barred(
+        &self,
+        arriving: &Arriving,
+        barring: Vec<(String, Reason)>,
+    ) -> Result<(), ApiError> {
+        if barring.is_empty() {
+            return Ok(());
+        }
+        let Some(patient) = self.identify(arriving).await? else { return Ok(()) };
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let patient = self.survivor(&*snapshot, &patient).await?;
+        for (uid, reason) in barring {
+            let Some(study) = self.study(&*snapshot, &uid).await? else { continue };
+            if self.survivor(&*snapshot, &study.patient).await? == patient {
+                return Err(rejected_error(reason));
+            }
+        }
+        Ok(())
+    }
+
     /// Rejects an instance unless the identity decision finds the patient of the study.
     async fn check_patient(&self, arriving: &Arriving, study: &FiledStudy) -> Result<(), ApiError> {
         if let Some(found) = self.identify(arriving).await? {
@@ -81,7 +107,7 @@ impl Archive {
                 return Ok(());
             }
         }
-        let reason = "the study is filed under another patient than this instance names";
+        let reason = "the study is filed under another patient";
         Err(ApiError::new(ErrorCode::FilePerson, reason))
     }
 

@@ -139,11 +139,16 @@ impl Archive {
             retired.extend_from_slice(&loaded.state.demographics.identifiers);
         }
         let loaded = runtime.known_state::<Patient>(snapshot, &entity).await?;
+        let same_authority = resources::same_authority(&self.gateway).await?;
+        let mut own = loaded.state.demographics.identifiers.clone();
+        own.retain(|identifier| !retired.contains(identifier));
+        let replaced = self.replaced_numbers((&entity, loaded.sequence), &own, &same_authority);
+        retired.extend(Box::pin(replaced).await?);
         let record = PatientRecord {
             key: entity.key().to_owned(),
             demographics: loaded.state.demographics.clone(),
             retired,
-            same_authority: resources::same_authority(&self.gateway).await?,
+            same_authority,
         };
         Ok(Arc::new(CurrentPatient { entity, record }))
     }

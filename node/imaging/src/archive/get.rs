@@ -1,6 +1,6 @@
 //! Returns instances, and verifies their files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Caller;
 use schema_dicom::{Attributes, Coercion, DicomFile, Level, attribute_level};
-use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 
 use super::access::Sight;
 use super::{Archive, ImageBytes, Instance, failed, too_many};
-use crate::index::{self, InstanceRecord, Reason};
+use crate::index::{self, InstanceRecord};
 use crate::limits::{
     READS_PER_SNAPSHOT_MAX, SEALED_IN_PLACE_BYTES_MAX, STUDY_INSTANCES_MAX, VERIFIED_AT_ONCE_BYTES,
 };
@@ -95,64 +95,35 @@ impl Archive {
         Ok(None)
     }
 
-    /// The SOP classes of the instances that the archive commits to, by UID: those that are not
-    /// rejected or retracted, and whose file has just been read and found intact. Any caller who
-    /// may store may ask.
-    ///
-    /// # Errors
-    /// Why the caller may store no images, or the store or the files cannot be read now.
-    pub async fn kept(
-        &self,
-        caller: &Caller,
-        instances: &[String],
-    ) -> Result<BTreeMap<String, String>, ApiError> {
-        const OPERATION: &str = "dicom-commitment";
-        self.check(caller, (AuditAction::Execute, OPERATION)).await?;
-        let (mut kept, mut outcome) = (BTreeMap::new(), AuditOutcome::Done);
-        for instance in instances.iter().collect::<BTreeSet<_>>() {
-            let Some(record) = self.committable(instance).await? else { continue };
-            if self.file_fault(&record).await?.is_some() {
-                outcome = AuditOutcome::Rejected(ErrorCode::DicomFileLost);
-                continue;
-            }
-            kept.insert(instance.clone(), record.attributes.first(tags::SOP_CLASS_UID).to_owned());
-        }
-        let what = (AuditAction::Execute, OPERATION, outcome);
-        self.audit(caller, self.gateway.directory("ImagingStudy"), what).await?;
-        Ok(kept)
-    }
-
-    /// The record of an available instance, or of a rejection note that has taken effect.
-    async fn committable(&self, instance: &str) -> Result<Option<InstanceRecord>, ApiError> {
-        let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
-        for at in index::addresses(&*snapshot, tenant, instance).await? {
-            let rejected =
-                index::rejections(&*snapshot, tenant, (&at.study, Some(instance))).await?;
-            let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
-            let study = self.study(&*snapshot, &at.study).await?;
-            if reason.is_none_or(Reason::is_note)
-                && study.is_some_and(|study| !study.is_retracted)
-                && let Some(row) =
-                    index::stored_instances(&*snapshot, tenant, at.uids()).await?.pop()
-            {
-                return Ok(Some(row.record));
-            }
-        }
-        Ok(None)
-    }
-
     /// Reads and authenticates a whole file, piece by piece. Returns [`ObjectError::Missing`] or
     /// [`ObjectError::Damaged`] if it is lost, and an error if that cannot be determined now.
     pub(crate) async fn file_fault(
         &self,
         record: &InstanceRecord,
     ) -> Result<Option<ObjectError>, ApiError> {
-        for start in (0..record.length).step_by(VERIFIED_AT_ONCE_BYTES) {
-            match self.open(record, start..start + VERIFIED_AT_ONCE_BYTES as u64).await {
+        self.range_fault(record, 0..record.length).await
+    }
+
+    /// Whether a range of the file of an instance is there and authenticates.
+    pub(crate) async fn is_intact(
+        &self,
+        instance: &Instance,
+        range: Range<u64>,
+    ) -> Result<bool, ApiError> {
+        Ok(self.range_fault(&instance.record, range).await?.is_none())
+    }
+
+    async fn range_fault(
+        &self,
+        record: &InstanceRecord,
+        range: Range<u64>,
+    ) -> Result<Option<ObjectError>, ApiError> {
+        for start in range.clone().step_by(VERIFIED_AT_ONCE_BYTES) {
+            let end = range.end.min(start + VERIFIED_AT_ONCE_BYTES as u64);
+            match self.open(record, start..end).await {
                 Ok(_) => {}
                 Err(fault @ (ObjectError::Missing | ObjectError::Damaged)) => {
-                    let (code, file) = (ErrorCode::DicomFileLost, record.object());
-                    tracing::error!(%code, ?file, "the file of an image is missing or corrupt");
+                    record.report_lost();
                     return Ok(Some(fault));
                 }
                 Err(error) => return Err(failed(&error)),

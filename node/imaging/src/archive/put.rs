@@ -18,7 +18,7 @@ use schema_types::ids::{CommandId, MessageDigest, SourceId};
 
 use super::admit::{Admission, rejected_error};
 use super::{Archive, SentInstance, StoredInstance, failed};
-use crate::index::{self, Address, InstanceRecord, Reason, SeriesRecord};
+use crate::index::{self, Address, InstanceRecord, Reason, RefusedFile, SeriesRecord};
 use crate::limits::{FILE_META_BYTES, INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectKey};
 
@@ -66,15 +66,25 @@ impl Archive {
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
         let is_heavy = file.len() > SEALED_IN_PLACE_BYTES_MAX || names_deflate(&file);
-        let parse = move || (StoredFile::read(&file), MessageDigest::of(&file), file);
-        let (content, digest, file) = self.compute(is_heavy, parse).await?;
+        let parse = move || {
+            let content = StoredFile::read(&file);
+            let instance = match &content {
+                Ok(content) => content.attributes.first(tags::SOP_INSTANCE_UID).to_owned(),
+                Err(_) => {
+                    DicomFile::open_received(&file).map(|it| it.sop_instance).unwrap_or_default()
+                }
+            };
+            (content, instance, MessageDigest::of(&file), file)
+        };
+        let (content, instance, digest, file) = self.compute(is_heavy, parse).await?;
+        let name = (instance.as_str(), digest);
         let content = content.and_then(|mut content| match content.test_mark.take() {
             Some(mark) if !self.gateway.limits.accepts_test_data => Err(mark),
             Some(_) | None => Ok(content),
         });
         let content = match content {
             Ok(content) => content,
-            Err(refusal) => return Err(self.refuse(caller, (source, file), refusal).await),
+            Err(refusal) => return Err(self.refuse(caller, name, (source, file), refusal).await),
         };
         let uid = |tag| content.attributes.first(tag).to_owned();
         let at = Address {
@@ -90,7 +100,9 @@ impl Archive {
                 let is_person = error.code == ErrorCode::FilePerson;
                 let place = if is_person { "PatientID (0010,0020)" } else { "" };
                 let refusal = Refusal::new(error.code, place, error.message);
-                return Err(self.refuse(caller, (arriving.source, file.into()), refusal).await);
+                return Err(self
+                    .refuse(caller, name, (arriving.source, file.into()), refusal)
+                    .await);
             }
             Err(error) => return Err(error),
         };
@@ -124,8 +136,22 @@ impl Archive {
         Ok(self.gateway.offload.run(work).await.map_err(|_| SubmitError::OutcomeUnknown)?)
     }
 
-    /// Quarantines a file that cannot be stored; returns the error for its sender.
+    /// Quarantines a file that cannot be stored, and bars storage commitment for its UID. Returns
+    /// the error for its sender.
     async fn refuse(
+        &self,
+        caller: &Caller,
+        (instance, digest): (&str, MessageDigest),
+        sent: (SourceId, Vec<u8>),
+        refusal: Refusal,
+    ) -> ApiError {
+        let source = sent.0.as_str().to_owned();
+        let error = self.quarantine(caller, sent, refusal).await;
+        let file = RefusedFile { digest: digest.0, source, quarantine: error.quarantine };
+        self.record_refusal(instance, &file).await.err().unwrap_or(error)
+    }
+
+    async fn quarantine(
         &self,
         caller: &Caller,
         (source, file): (SourceId, Vec<u8>),
@@ -239,6 +265,9 @@ impl Archive {
         if is_changed {
             rows.push(index::news_row(&study.patient, &at.study, runtime.now().unix_micros())?);
         }
+        rows.extend(
+            self.superseded_refusals(arriving, matches!(action, Action::Write { .. })).await?,
+        );
         let is_repeat = action == Action::Repeat && !is_changed;
         let outcome = if is_repeat { AuditOutcome::Repeated } else { AuditOutcome::Done };
         let origin = Origin {

@@ -51,16 +51,51 @@ impl Archive {
         self.change(caller, (&study, what), rows.collect::<Result<_, _>>()?).await
     }
 
-    /// Reverts the deletions and rejections within a selection. Returns the number of instances.
+    /// Reverts the deletions within a study or a series, or the deletion or rejection of a single
+    /// instance. Returns the number of instances.
     ///
     /// # Errors
     /// As [`Archive::delete`].
     pub async fn restore(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
+        self.revert(caller, selection, None).await
+    }
+
+    /// Reverts what one rejection note rejected within a selection. Returns the number of
+    /// instances.
+    ///
+    /// # Errors
+    /// As [`Archive::delete`].
+    pub async fn restore_rejected(
+        &self,
+        caller: &Caller,
+        selection: &Selection,
+        note: &str,
+    ) -> Result<usize, ApiError> {
+        self.revert(caller, selection, Some(note)).await
+    }
+
+    async fn revert(
+        &self,
+        caller: &Caller,
+        selection: &Selection,
+        note: Option<&str>,
+    ) -> Result<usize, ApiError> {
         let what = (AuditAction::Update, "dicom-restore");
         let study = self.study_to_change(caller, selection, what).await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
-        let rejected = self.rejected_within(&*snapshot, selection).await?.into_iter();
+        let mut rejected = self.rejected_within(&*snapshot, selection).await?;
+        let is_any = !rejected.is_empty();
+        rejected.retain(|(_, one)| match note {
+            Some(note) => one.note == note,
+            None => selection.instance.is_some() || one.note.is_empty(),
+        });
+        if is_any && rejected.is_empty() && note.is_none() {
+            let reason =
+                "nothing is deleted here: to revert a rejection, name its note or instance";
+            return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
+        }
         let rows = rejected
+            .into_iter()
             .map(|(owner, one)| index::clear_rejection(&owner, (&study.uid, &one.instance)));
         self.change(caller, (&study, what), rows.collect()).await
     }
@@ -228,6 +263,9 @@ impl Archive {
                     .is_none_or(|(_, one)| one.reason.strictness() < rejection.reason.strictness())
                 {
                     let owner = earlier.map_or(&study.patient, |(owner, _)| owner);
+                    if rejection.reason.bars_patient() {
+                        rows.push(index::barred_row(owner, (uid, instance))?);
+                    }
                     rows.push(index::rejection_row(owner, (uid, instance), &rejection)?);
                 }
             }

@@ -59,3 +59,12 @@ pub(super) fn of_step(error: &ApiError) -> u16 {
         other => other,
     }
 }
+
+/// The Error Comment of an error: its code once, then its reason. Only 64 characters are sent.
+pub(super) fn comment(error: &ApiError) -> String {
+    let reason = error.problems.first().map_or(&error.message, |problem| &problem.reason);
+    // The reason may itself be an error that was formatted as `CODE at PLACE: reason`.
+    let code = error.code.to_string();
+    let inner = reason.strip_prefix(&code).and_then(|rest| rest.split_once(": "));
+    format!("{code}: {}", inner.map_or(reason.as_str(), |(_, reason)| reason))
+}

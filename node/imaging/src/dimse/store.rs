@@ -30,8 +30,7 @@ impl Session {
                 }
             }
             Err(error) => {
-                let words = format!("{}: {}", error.code, error.message);
-                return self.end(&message, status::of(&error), &words).await;
+                return self.end(&message, status::of(&error), &status::comment(&error)).await;
             }
         };
         self.end(&message, code, comment).await

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use schema_types::ids::EntityId;
 
 use super::{
-    Address, FORMER, INSTANCE, InstanceRecord, NEWS, REJECTION, SERIES, STUDY, StudyRecord, UID,
-    all_rows, damaged, decode, index, lookup_keys, of, parse,
+    Address, BARRED, FORMER, INSTANCE, InstanceRecord, NEWS, REJECTION, SERIES, STUDY, StudyRecord,
+    UID, all_rows, damaged, decode, index, lookup_keys, of, parse,
 };
 use crate::limits::{CONFLICT_RETRIES_MAX, ROWS_PER_TRANSACTION_MAX};
 
@@ -90,6 +90,12 @@ pub(crate) async fn refile(
                 if is_moved && name == INSTANCE {
                     let instance = parse(to.tenant(), rest, 2)?.0.pop().unwrap_or_default();
                     batch.add_instance(&*snapshot, (study, &instance)).await?;
+                } else if is_moved && name == REJECTION {
+                    let instance = parse(to.tenant(), rest, 1)?.0.pop().unwrap_or_default();
+                    let barred = index(BARRED, to.tenant()).text(&instance).text(study).finish();
+                    for (key, value) in all_rows(&*snapshot, &barred).await? {
+                        batch.add(&key, value)?;
+                    }
                 } else if is_moved && name == STUDY {
                     let (_, from) = parse(to.tenant(), rest, 0)?;
                     for key in lookup_keys(&from, study, &decode::<StudyRecord>(value)?) {

@@ -10,7 +10,7 @@ use schema_dicom::RejectionTitle;
 use schema_types::ids::{EntityId, TenantId};
 use serde::{Deserialize, Serialize};
 
-use super::{REJECTION, all_rows, decode, index, of, parse, set};
+use super::{BARRED, REJECTION, all_rows, decode, index, of, parse, set};
 
 /// Why an instance is hidden. The order of the variants is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +41,11 @@ impl From<RejectionTitle> for Reason {
 impl Reason {
     pub(crate) const fn is_note(self) -> bool {
         matches!(self, Self::HiddenNote | Self::VisibleNote)
+    }
+
+    /// Whether the instance must not return to its patient, in whichever study.
+    pub(crate) const fn bars_patient(self) -> bool {
+        matches!(self, Self::PatientSafety | Self::IncorrectWorklistEntry)
     }
 
     pub(crate) const fn hides(self) -> bool {
@@ -116,6 +121,31 @@ pub(crate) async fn rejections(
     for (key, value) in all_rows(snapshot, &prefix).await? {
         let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 1)?;
         found.insert(texts.into_iter().next().unwrap_or_default(), (owner, decode(&value)?));
+    }
+    Ok(found)
+}
+
+/// The row that finds a rejection by its instance alone. It outlasts a restore, so a reader checks
+/// the rejection itself.
+pub(crate) fn barred_row(
+    owner: &EntityId,
+    (study, instance): (&str, &str),
+) -> Result<Mutation, SubmitError> {
+    set(of(index(BARRED, owner.tenant()).text(instance).text(study), owner), &study)
+}
+
+/// The studies in which an instance is rejected for a reason that bars it from their patient.
+pub(crate) async fn barring_studies(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    instance: &str,
+) -> Result<Vec<(String, Reason)>, SubmitError> {
+    let mut found = Vec::new();
+    for (_, value) in all_rows(snapshot, &index(BARRED, tenant).text(instance).finish()).await? {
+        let study: String = decode(&value)?;
+        let rejected = rejections(snapshot, tenant, (&study, Some(instance))).await?;
+        let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
+        found.extend(reason.filter(|reason| reason.bars_patient()).map(|reason| (study, reason)));
     }
     Ok(found)
 }

@@ -22,6 +22,9 @@ pub const MATCHES_MAX: usize = 5_000;
 pub const FRAMES_ASKED_MAX: usize = 10_000;
 /// Bytes of a file that are read to tell what it says.
 pub const HEAD_BYTES: u64 = 128 * 1024;
+/// Bytes of a retrieval up to which all of its files are verified before the response starts. Of a
+/// larger one only the end of each file is.
+pub const VERIFIED_AHEAD_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Files that are read side by side for one answer.
 pub const READ_AT_ONCE_MAX: usize = 8;
 /// Bytes of a value that is told with the others; a longer one is fetched apart.

@@ -34,8 +34,12 @@ pub(super) async fn restore(
     asked: RequestHead,
 ) -> Response {
     let restored = async {
-        asked.only(&[])?;
-        let count = web.archive.restore(&asked.caller, &selection(&place)).await?;
+        asked.only(&["note"])?;
+        let (caller, selection) = (&asked.caller, selection(&place));
+        let count = match asked.pairs.iter().find(|(name, _)| name == "note") {
+            Some((_, note)) => web.archive.restore_rejected(caller, &selection, note).await?,
+            None => web.archive.restore(caller, &selection).await?,
+        };
         Ok(whole("application/json", json!({ "restored": count }).to_string()))
     };
     finish(Box::pin(restored).await)

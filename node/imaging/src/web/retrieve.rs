@@ -1,6 +1,7 @@
 //! WADO-RS (PS3.18 10.4): objects of a study, a series or a single one, and what they say.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
@@ -18,7 +19,7 @@ use schema_types::error_code::ErrorCode;
 use super::Web;
 use super::accept::{Wanted, check_json, not_acceptable, wanted};
 use super::answer::{Answer, AnswerPart, finish, in_parts, whole};
-use super::limits::{HEAD_BYTES, INLINE_BYTES_MAX, READ_AT_ONCE_MAX};
+use super::limits::{HEAD_BYTES, INLINE_BYTES_MAX, READ_AT_ONCE_MAX, VERIFIED_AHEAD_BYTES_MAX};
 use crate::archive::{Instance, Selection, not_rewritable};
 use crate::render::is_packed;
 
@@ -98,6 +99,10 @@ async fn retrieved(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
     {
         return Ok(whole(DICOM, object(web, instance, &syntaxes).await?));
     }
+    let is_small = found.iter().map(|one| one.length).sum::<u64>() <= VERIFIED_AHEAD_BYTES_MAX;
+    let checked: fn(u64) -> Range<u64> =
+        if is_small { |length| 0..length } else { |length| length.saturating_sub(1)..length };
+    let (found, omitted) = web.intact(found, checked).await?;
     let parts = stream::iter(found).map({
         let (web, syntaxes) = (Arc::clone(web), Arc::new(syntaxes));
         move |instance| {
@@ -108,7 +113,7 @@ async fn retrieved(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
             }
         }
     });
-    Ok(in_parts((DICOM, web.boundary()), parts.buffered(2)))
+    Ok(omitted.mark(in_parts((DICOM, web.boundary()), parts.buffered(2))))
 }
 
 /// How an object is given.
@@ -181,6 +186,7 @@ async fn described(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
     check_json(asked)?;
     let study = place.get("study").map(String::as_str).unwrap_or_default();
     let found = web.at(&web.viewer(asked, study), place).await?;
+    let (found, omitted) = web.intact(found, |length| 0..length.min(HEAD_BYTES)).await?;
     let base = Arc::new((web.own_url)(asked));
     let own = Arc::clone(web);
     let told = stream::iter(found).map(move |instance| {
@@ -194,7 +200,7 @@ async fn described(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
         Ok::<_, std::io::Error>(Bytes::from(format!("{lead}{one}")))
     });
     let told = told.chain(stream::once(async { Ok(Bytes::from_static(b"]")) }));
-    Ok(whole("application/dicom+json", axum::body::Body::from_stream(told)))
+    Ok(omitted.mark(whole("application/dicom+json", axum::body::Body::from_stream(told))))
 }
 
 async fn description(web: &Web, instance: &Instance, base: &str) -> Answer<String> {

@@ -9,6 +9,7 @@ use node_bucket::Bucket;
 use node_imaging::backup::{Mirror, copy_images};
 use node_imaging::objects::{Folder, InBucket, Objects as _};
 use node_imaging::verify::DifferenceKind;
+use node_ingest::quarantine;
 use schema_dicom::{DicomFile, encode_file_head, recode, syntaxes};
 use schema_types::error_code::ErrorCode;
 use serde_json::json;
@@ -136,4 +137,60 @@ async fn files_are_copied_to_a_bucket_verified_and_followed() {
         folder.put(name, vec![0; 1_000].into()).await.unwrap();
     }
     assert_eq!(copy().await, (3, 1), "a corrupt file is no copy");
+}
+
+async fn is_committed(world: &World) -> bool {
+    !world.archive.kept(&doctor(), &["1.2.3.1.1".to_owned()]).await.unwrap().is_empty()
+}
+
+#[tokio::test]
+async fn a_truncated_file_is_not_committed_until_it_is_complete() {
+    let world = World::new().await;
+    let file = image("1.2.3.1.1", &[]);
+    assert_ne!(world.store(file[..file.len() - 2].to_vec()).await.warning, "");
+    assert!(!is_committed(&world).await);
+    world.store(file).await;
+    assert!(is_committed(&world).await);
+}
+
+#[tokio::test]
+async fn a_uid_is_not_committed_while_another_file_with_it_is_quarantined() {
+    let world = World::new().await;
+    let other =
+        |name| image("1.2.3.1.1", &[(tags::PATIENT_ID, "4712"), (tags::PATIENT_NAME, name)]);
+    world.store(image("1.2.3.1.1", &[])).await;
+    let id = world.try_to_store(other("Wren^Otto")).await.unwrap_err().quarantine.unwrap();
+    world.store(image("1.2.3.1.1", &[])).await;
+    assert!(!is_committed(&world).await, "a repeat of the stored file resolves nothing");
+    let item = world.quarantined().await.remove(0);
+    assert_eq!(item.id, id.to_string());
+    quarantine::discard(&world.gateway, &doctor(), item, "duplicate UID".to_owned()).await.unwrap();
+    assert!(is_committed(&world).await);
+    world.try_to_store(other("Wren^Olga")).await.unwrap_err();
+    assert!(!is_committed(&world).await);
+    world.store(image("1.2.3.1.1", &[(tags::LATERALITY, "R")])).await;
+    assert!(is_committed(&world).await, "the sender has corrected the instance");
+}
+
+#[tokio::test]
+async fn a_study_with_a_lost_file_is_retrieved_as_partial_content() {
+    const STUDY: &str = "/dicom-web/studies/1.2.3";
+    const PARTS: &str = "multipart/related; type=\"application/dicom\"";
+    let world = World::new().await;
+    let (client, metadata) = (Client::new(&world), format!("{STUDY}/metadata"));
+    world.store(image("1.2.3.1.1", &[])).await;
+    let lost = walk(world.folder.path()).remove(0);
+    world.store(image("1.2.3.1.2", &[])).await;
+    std::fs::remove_file(lost).unwrap();
+    let files = client.get(STUDY, PARTS).await.expect(206);
+    assert!(files.header("warning").contains("MED-DICOM-004"));
+    assert_eq!(files.parts(), [("application/dicom".to_owned(), image("1.2.3.1.2", &[]))]);
+    let described = client.get(&metadata, "*/*").await.expect(206);
+    assert_eq!(described.header("warning"), files.header("warning"));
+    assert_eq!(described.json().as_array().unwrap().len(), 1);
+    std::fs::write(walk(world.folder.path()).remove(0), [7; 4_000]).unwrap();
+    for (path, accept) in [(STUDY, PARTS), (metadata.as_str(), "*/*")] {
+        let failure = client.get(path, accept).await.expect(500).json();
+        assert!(failure.to_string().contains("MED-DICOM-004"));
+    }
 }

@@ -234,3 +234,37 @@ async fn a_study_without_an_issuer_never_joins_a_stranger_with_its_number() {
     assert_eq!(world.fhir("Patient?family=Wren").await.len(), 1);
     assert!(world.fhir("ImagingStudy?patient.family=Wren").await.is_empty());
 }
+
+#[tokio::test]
+async fn headers_and_queries_follow_a_change_of_the_record_number() {
+    let world = World::new().await;
+    let pid = |number: &str| format!("PID|1||{number}^^^NORTH^MR||Canary^Ada||19610504|F");
+    let change = |old: &str, new: &str| format!("{}\rMRG|{old}^^^NORTH^MR", pid(new));
+    adt(&world, ("A28", 1), &pid("4711")).await;
+    world.store(image("1.2.3.1.1", &[NORTH])).await;
+    let steps = [
+        (("A47", 2), change("4711", "4800"), "4800"),
+        (("A31", 3), pid("4711"), "4800"),
+        (("A47", 4), change("4800", "4100"), "4100"),
+        (("A47", 5), change("4100", "4711"), "4711"),
+    ];
+    for (event, segments, expected) in steps {
+        adt(&world, event, &segments).await;
+        assert_eq!(header(&retrieved(&world).await).text(tags::PATIENT_ID), expected, "{event:?}");
+        let found = studies(&world, &[(tags::STUDY_INSTANCE_UID, "1.2.3")]).await;
+        assert_eq!(found[0].text(tags::PATIENT_ID), expected, "{event:?}");
+        assert_eq!(studies(&world, &[(tags::PATIENT_ID, expected)]).await.len(), 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_error_comment_has_the_code_once_and_the_whole_reason() {
+    let node = Node::new(Vec::new()).await;
+    node.world.store(image("1.2.3.1.1", &[])).await;
+    let other =
+        image("1.2.3.1.2", &[(tags::PATIENT_ID, "4712"), (tags::PATIENT_NAME, "Wren^Otto")]);
+    const CONTEXTS: &[(&str, &str)] = &[(uids::CT_IMAGE_STORAGE, syntaxes::EXPLICIT_LITTLE)];
+    let answer = node.ask(CONTEXTS, move |mut scu| scu.store_answer(&other)).await;
+    let comment = answer.command.text(tags::ERROR_COMMENT);
+    assert_eq!(comment, "MED-FILE-007: the study is filed under another patient");
+}

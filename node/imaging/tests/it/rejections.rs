@@ -95,7 +95,8 @@ async fn a_long_note_may_precede_its_instances_and_is_reverted_for_good() {
     assert_eq!(world.fhir("ImagingStudy").await[0]["status"], "entered-in-error");
     let late = image("1.2.3.1.300", &[]);
     assert_eq!(world.try_to_store(late.clone()).await.unwrap_err().code, ErrorCode::DicomRejected);
-    assert_eq!(world.archive.restore(&doctor(), &study("1.2.3")).await.unwrap(), 300);
+    let restored = world.archive.restore_rejected(&doctor(), &study("1.2.3"), NOTE).await;
+    assert_eq!(restored.unwrap(), 300);
     world.store(late).await;
     assert!(world.store(note).await.is_repeat);
     world.archive.settle().await;
@@ -159,4 +160,38 @@ async fn delete_is_audited_and_reversible_at_each_level() {
     send("DELETE", IMAGE).await.expect(204);
     world.store(image("1.2.3.1.1", &[(tags::LATERALITY, "R")])).await;
     assert_eq!(available(&world).await.len(), 3, "a corrected instance replaces a deleted one");
+}
+
+#[tokio::test]
+async fn a_misfiled_instance_does_not_return_to_its_patient_in_another_study() {
+    let moved = (tags::STUDY_INSTANCE_UID, "1.2.4");
+    for (title, is_stored_first) in [("113037", true), ("113038", false)] {
+        let world = World::new().await;
+        if is_stored_first {
+            world.store(image("1.2.3.1.1", &[])).await;
+        }
+        world.store(note_for_first(title)).await;
+        let refused = world.try_to_store(image("1.2.3.1.1", &[moved])).await.unwrap_err();
+        assert_eq!((refused.code, world.quarantined().await.len()), (ErrorCode::DicomRejected, 1));
+        assert!(studies(&world, &[]).await.is_empty());
+        let other = [moved, (tags::PATIENT_ID, "4712"), (tags::PATIENT_NAME, "Wren^Otto")];
+        world.store(image("1.2.3.1.1", &other)).await;
+    }
+}
+
+#[tokio::test]
+async fn restoring_a_study_reverts_a_rejection_only_if_its_note_is_named() {
+    let world = World::new().await;
+    let client = Client::new(&world);
+    let send = async |method, path: &str| client.send((method, path), &[], Body::empty()).await;
+    world.store(image("1.2.3.1.1", &[])).await;
+    world.store(image("1.2.3.1.2", &[])).await;
+    world.store(note_for_first("113037")).await;
+    send("DELETE", "/dicom-web/studies/1.2.3").await.expect(204);
+    let restore = "/dicom-web/studies/1.2.3/restore";
+    send("POST", restore).await.expect(200);
+    send("POST", restore).await.expect(404);
+    assert_eq!(available(&world).await, ["1.2.3.1.2"]);
+    send("POST", &format!("{restore}?note={NOTE}")).await.expect(200);
+    assert_eq!(available(&world).await, ["1.2.3.1.1", "1.2.3.1.2"]);
 }

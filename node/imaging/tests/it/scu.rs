@@ -137,13 +137,18 @@ impl Scu {
 
     /// Sends a file in the encoding of its context.
     pub(crate) fn store(&mut self, file: &[u8]) -> u16 {
+        self.store_answer(file).status
+    }
+
+    /// The same, with the whole response.
+    pub(crate) fn store_answer(&mut self, file: &[u8]) -> Answer {
         let file = DicomFile::open(file).unwrap();
         let (context, syntax) = self.context(&file.sop_class);
         let data = recode(&file, syntax).unwrap();
         let mut command = self.request(&file.sop_class, 1);
         command.set(tags::AFFECTED_SOP_INSTANCE_UID, file.sop_instance.as_str());
         self.send(context, &command, Some(&data));
-        self.receive().1.status
+        self.receive().1
     }
 
     /// Asks a question; gives all answers.

@@ -33,7 +33,7 @@ impl Answer {
         serde_json::from_slice(&self.bytes).unwrap_or(Value::Null)
     }
 
-    fn header(&self, name: &str) -> &str {
+    pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |value| value.to_str().unwrap())
     }
 
@@ -45,7 +45,7 @@ impl Answer {
     }
 
     /// The parts of an answer: their media types and bytes.
-    fn parts(&self) -> Vec<(String, Vec<u8>)> {
+    pub(crate) fn parts(&self) -> Vec<(String, Vec<u8>)> {
         let media_type = self.header("content-type");
         let (_, boundary) = media_type.split_once("boundary=").expect("an answer in parts");
         let (mut rest, mut parts) = (&self.bytes[..], Vec::new());

@@ -1,0 +1,133 @@
+//! Decides which instances the archive commits to. The sender deletes its own copy afterwards, so
+//! any doubt is a failure (LOSS-1).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actors_runtime::SubmitError;
+use actors_store::Mutation;
+use dicom_dictionary_std::tags;
+use node_ingest::error::ApiError;
+use node_ingest::gateway::Caller;
+use node_ingest::quarantine;
+use schema_dicom::DicomFile;
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
+
+use super::put::Arriving;
+use super::{Archive, failed};
+use crate::index::{self, InstanceRecord, Reason, RefusedFile};
+use crate::objects::ObjectError;
+use crate::web::limits::UID_LENGTH_MAX;
+
+impl Archive {
+    /// The SOP classes of the instances that the archive commits to, by UID: those that are not
+    /// rejected or retracted, whose file has just been read and found intact and complete, and
+    /// whose UID no refused file shares. Any caller who may store may ask.
+    ///
+    /// # Errors
+    /// Why the caller may store no images, or the store or the files cannot be read now.
+    pub async fn kept(
+        &self,
+        caller: &Caller,
+        instances: &[String],
+    ) -> Result<BTreeMap<String, String>, ApiError> {
+        const OPERATION: &str = "dicom-commitment";
+        self.check(caller, (AuditAction::Execute, OPERATION)).await?;
+        let (mut kept, mut outcome) = (BTreeMap::new(), AuditOutcome::Done);
+        for instance in instances.iter().collect::<BTreeSet<_>>() {
+            let records = self.committable(instance).await?;
+            let Some(first) = records.first() else { continue };
+            if let Some(code) = self.commitment_fault(instance, &records).await? {
+                outcome = AuditOutcome::Rejected(code);
+                continue;
+            }
+            kept.insert(instance.clone(), first.attributes.first(tags::SOP_CLASS_UID).to_owned());
+        }
+        let what = (AuditAction::Execute, OPERATION, outcome);
+        self.audit(caller, self.gateway.directory("ImagingStudy"), what).await?;
+        Ok(kept)
+    }
+
+    /// The records under a UID that are available, or are rejection notes that have taken effect.
+    async fn committable(&self, instance: &str) -> Result<Vec<InstanceRecord>, ApiError> {
+        let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
+        let mut records = Vec::new();
+        for at in index::addresses(&*snapshot, tenant, instance).await? {
+            let rejected =
+                index::rejections(&*snapshot, tenant, (&at.study, Some(instance))).await?;
+            let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
+            let study = self.study(&*snapshot, &at.study).await?;
+            if reason.is_none_or(Reason::is_note) && study.is_some_and(|it| !it.is_retracted) {
+                let rows = index::stored_instances(&*snapshot, tenant, at.uids()).await?;
+                records.extend(rows.into_iter().map(|row| row.record));
+            }
+        }
+        Ok(records)
+    }
+
+    /// Why the sender's copy may not be held in full. The request may mean any of the records.
+    async fn commitment_fault(
+        &self,
+        instance: &str,
+        records: &[InstanceRecord],
+    ) -> Result<Option<ErrorCode>, ApiError> {
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        for (_, refused) in index::refusals(&*snapshot, &self.gateway.tenant, instance).await? {
+            if records.iter().any(|record| record.digest == refused.digest) {
+                continue;
+            }
+            let Some(id) = refused.quarantine else { return Ok(Some(ErrorCode::FileTooLarge)) };
+            let item = quarantine::read(&*snapshot, id).await?;
+            if let Some(item) = item.filter(|item| item.resolved_at.is_none()) {
+                return Ok(Some(item.code));
+            }
+        }
+        for record in records {
+            let bytes = match self.open(record, 0..record.length).await {
+                Ok(bytes) => bytes,
+                Err(ObjectError::Missing | ObjectError::Damaged) => {
+                    record.report_lost();
+                    return Ok(Some(ErrorCode::DicomFileLost));
+                }
+                Err(error) => return Err(failed(&error)),
+            };
+            let is_complete =
+                move || DicomFile::open_received(&bytes).is_ok_and(|file| file.cut_in().is_none());
+            if !self.compute(true, is_complete).await? {
+                return Ok(Some(ErrorCode::FileCut));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Records that a file with this UID was not stored.
+    pub(super) async fn record_refusal(
+        &self,
+        instance: &str,
+        file: &RefusedFile,
+    ) -> Result<(), ApiError> {
+        if !(1..=UID_LENGTH_MAX).contains(&instance.len()) {
+            return Ok(());
+        }
+        let (runtime, tenant) = (&self.gateway.runtime, &self.gateway.tenant);
+        let rows = vec![index::refusal_row(tenant, instance, file)?];
+        let is_written = runtime.write_over(runtime.snapshot().await?, &[], rows).await?;
+        if is_written { Ok(()) } else { Err(SubmitError::OutcomeUnknown.into()) }
+    }
+
+    /// Clears the refusals that a stored file supersedes: its own, and those of its sender if it is
+    /// new content. A refusal without a quarantine item ends with any resend.
+    pub(super) async fn superseded_refusals(
+        &self,
+        Arriving { at, digest, source, .. }: &Arriving,
+        is_new: bool,
+    ) -> Result<Vec<Mutation>, ApiError> {
+        let snapshot = self.gateway.runtime.snapshot().await?;
+        let refusals = index::refusals(&*snapshot, &self.gateway.tenant, &at.instance).await?;
+        let superseded = refusals.into_iter().filter(|(_, one)| {
+            let is_replaced = one.source == source.as_str() && (is_new || one.quarantine.is_none());
+            one.digest == digest.0 || is_replaced
+        });
+        Ok(superseded.map(|(key, _)| Mutation::clear(key)).collect())
+    }
+}
