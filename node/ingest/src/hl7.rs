@@ -11,12 +11,14 @@ mod content;
 mod failure;
 mod intake;
 pub mod limits;
+mod merged_results;
 mod passed_on;
 mod plan;
 mod query;
 mod read;
 mod rehearse;
 mod replay;
+mod unread_segments;
 pub(crate) mod written;
 
 use actors_patient::command::Changes;

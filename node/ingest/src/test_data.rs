@@ -46,8 +46,14 @@ pub async fn check_source(gateway: &Gateway, source: &SourceId) -> Result<(), Ap
     Ok(())
 }
 
-/// Whether a resource has the security label or the tag `HTEST`.
+/// Whether a resource, or a Patient contained in it, has the label.
 fn is_labelled(resource: &Value) -> bool {
+    let mut contained = resource["contained"].as_array().into_iter().flatten();
+    has_label(resource) || contained.any(|one| one["resourceType"] == "Patient" && has_label(one))
+}
+
+/// Whether a resource has the security label or the tag `HTEST`.
+fn has_label(resource: &Value) -> bool {
     let lists = ["security", "tag"].into_iter().map(|name| &resource["meta"][name]);
     lists.filter_map(Value::as_array).flatten().any(|coding| {
         coding["code"] == "HTEST"
@@ -72,6 +78,19 @@ pub(crate) fn check_resource(
         return Ok(());
     }
     Err(rejection(&format!("{}.meta", resource.resource_type()), MARKED))
+}
+
+/// Rejects a labelled Patient whose condition has found a record. Nothing of it would be written,
+/// but resources that refer to it would reach that record.
+///
+/// # Errors
+/// `MED-FILE-009`.
+pub(crate) fn check_found(gateway: &Gateway, sent: &Resource) -> Result<(), FhirError> {
+    let is_test = sent.resource_type() == "Patient" && has_label(sent.value());
+    if gateway.limits.accepts_test_data || !is_test {
+        return Ok(());
+    }
+    Err(rejection("Patient.meta", MARKED))
 }
 
 /// Rejects a labelled bundle as a whole: the label applies to every entry.

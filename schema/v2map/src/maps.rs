@@ -248,6 +248,6 @@ mod tests {
             Maps::default().add(text).unwrap();
         }
         assert!(Maps::embedded().unwrap().knows("ORM", "O01"));
-        assert!(!Maps::standard().knows("ADT", "A01"));
+        assert!(!Maps::standard().knows("QBP", "Q22"));
     }
 }

@@ -2,7 +2,7 @@
 //! provider and the patient control number (CLM01), which providers reuse for every visit of an
 //! account. Payer, service dates, services, frequency code and payer claim control number decide.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -43,14 +43,39 @@ pub(crate) fn overlap(one: &Value, other: &Value) -> Option<bool> {
     Some(one.0 <= other.1 && other.0 <= one.1)
 }
 
-/// Whether two claims bill at least one service in common, or one of them lists none.
+/// The CPT and HCPCS modifiers that make a procedure another service: the side, eyelid, finger, toe
+/// or coronary artery, and the professional or technical component.
+const DISTINGUISHING_MODIFIERS: [&str; 33] = [
+    "LT", "RT", "E1", "E2", "E3", "E4", "FA", "F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F9",
+    "TA", "T1", "T2", "T3", "T4", "T5", "T6", "T7", "T8", "T9", "LC", "LD", "LM", "RC", "RI", "26",
+    "TC",
+];
+
+/// The distinguishing modifiers and the tooth of a service line.
+fn qualifiers(item: &Value) -> BTreeSet<&str> {
+    let modifiers = list(item, "modifier").iter().map(|one| text(one, "/coding/0/code"));
+    let tooth = Some(text(item, "/bodySite/coding/0/code")).filter(|code| !code.is_empty());
+    modifiers.filter(|code| DISTINGUISHING_MODIFIERS.contains(code)).chain(tooth).collect()
+}
+
+/// Whether two claims bill at least one service in common, or one of them lists none. A corrected
+/// line may add a qualifier that was missing; one with another qualifier is another service.
 fn share_service(one: &Value, other: &Value) -> bool {
-    fn services(claim: &Value) -> BTreeSet<[&str; 2]> {
+    fn services(claim: &Value) -> BTreeMap<[&str; 2], BTreeSet<BTreeSet<&str>>> {
         let codes = ["/revenue/coding/0/code", "/productOrService/coding/0/code"];
-        list(claim, "item").iter().map(|item| codes.map(|pointer| text(item, pointer))).collect()
+        let mut services: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for item in list(claim, "item") {
+            let service = codes.map(|pointer| text(item, pointer));
+            services.entry(service).or_default().insert(qualifiers(item));
+        }
+        services
     }
     let (one, other) = (services(one), services(other));
-    one.is_empty() || other.is_empty() || !one.is_disjoint(&other)
+    let is_shared = one.iter().any(|(service, ours)| {
+        let mut theirs = other.get(service).into_iter().flatten();
+        theirs.any(|two| ours.iter().any(|one| one.is_subset(two) || two.is_subset(one)))
+    });
+    one.is_empty() || other.is_empty() || is_shared
 }
 
 fn has_same_payer(one: &Value, other: &Value) -> bool {
@@ -89,7 +114,13 @@ pub fn same_claim(sent: &Value, stored: &[&Value], answered: &[String]) -> Claim
         // The original has another patient control number.
         return ClaimMatch::New;
     }
-    let ranks = comparable.map(|(at, claim)| {
+    // A void repeats its claim; a replacement may correct the dates or the services, not both.
+    let is_void = sent["status"] == "cancelled";
+    let plausible = comparable.filter(|(_, claim)| {
+        let (dates, services) = (overlap(sent, claim).unwrap_or(true), share_service(sent, claim));
+        if is_void { dates && services } else { dates || services }
+    });
+    let ranks = plausible.map(|(at, claim)| {
         let overlaps = overlap(sent, claim).unwrap_or(false);
         let has_same_total = claim["total"] == sent["total"];
         let shares = overlaps && share_service(sent, claim);

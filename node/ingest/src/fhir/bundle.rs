@@ -130,7 +130,13 @@ pub(super) async fn read_plan(exchange: &Exchange) -> Result<BundlePlan, ApiErro
         let parsed = exchange.gateway.offload.run(parse).await;
         parsed.map_err(|_| SubmitError::OutcomeUnknown)?
     };
-    Ok(parsed?)
+    let mut plan = parsed?;
+    for entry in &mut plan.entries {
+        if let (Some(name), Some(condition)) = (entry.resource_type(), &mut entry.if_none_exist) {
+            *condition = super::conditional::query_of(name, condition).to_owned();
+        }
+    }
+    Ok(plan)
 }
 
 /// Plans every entry that writes; what cannot be planned is refused in `answers`.
@@ -222,6 +228,9 @@ pub(crate) async fn plan_entry(
     }
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
     if names.found.contains(&entry.index) {
+        if let Some(resource) = &entry.resource {
+            test_data::check_found(&exchange.gateway, resource)?;
+        }
         return Ok(EntryPlan::Found(key));
     }
     let mode = match entry.method {

@@ -15,6 +15,15 @@ use crate::http::request::pairs;
 /// Resources up to which a condition says how many it finds.
 const MATCHES_MAX: usize = 1_000;
 
+/// The query of `If-None-Exist`, which clients also send as `?query`, `Type?query` or a full URL.
+pub(super) fn query_of<'a>(resource_type: &str, condition: &'a str) -> &'a str {
+    let is_prefix = |path: &str| {
+        path.is_empty() || !path.contains('=') && path.rsplit('/').next() == Some(resource_type)
+    };
+    let split = condition.split_once('?').filter(|(path, _)| is_prefix(path));
+    split.map_or(condition, |(_, query)| query)
+}
+
 /// The ids of the live resources that a conditional query finds.
 ///
 /// # Errors

@@ -115,10 +115,14 @@ async fn described(
     Ok(patient)
 }
 
-/// Whether an entry is a Patient that was refused because its id means somebody else here.
+/// Whether an entry is a Patient that was refused because its id means another person here, or
+/// because it is test data.
 pub(crate) fn is_of_a_stranger(entry: &BundleEntry, refusal: &ApiError) -> bool {
     entry.resource_type() == Some("Patient")
-        && matches!(refusal.code, ErrorCode::PatientMismatch | ErrorCode::PatientAmbiguous)
+        && matches!(
+            refusal.code,
+            ErrorCode::PatientMismatch | ErrorCode::PatientAmbiguous | ErrorCode::FileNotProduction
+        )
 }
 
 /// The refusal of what a bundle says of such a Patient: it would end up in the wrong record.

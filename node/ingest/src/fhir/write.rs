@@ -128,9 +128,11 @@ async fn try_to_create(
     let operation = format!("fhir-create {resource_type}");
     let snapshot = gateway.runtime.snapshot().await?;
     let mut claimed = None;
-    if let Some(query) = if_none_exist {
+    if let Some(stated) = if_none_exist {
+        let query = super::conditional::query_of(resource_type, stated);
         let condition = (resource_type, query);
         if let Some(id) = conditional_write::only_match(gateway, &*snapshot, condition).await? {
+            crate::test_data::check_found(gateway, resource)?;
             let sent = (resource, Intent::Registration);
             super::whom::check_condition((gateway, &*snapshot), (&id, query), sent).await?;
             let tenant = &gateway.tenant;

@@ -62,6 +62,7 @@ use visit::VisitWords;
 
 use super::plan::{MessagePlan, PlannedCommand};
 use super::read::ReadableMessage;
+use super::{merged_results, unread_segments};
 use crate::fhir::derived::{self, MadeWrite, Maker};
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::{Caller, Gateway};
@@ -114,18 +115,25 @@ pub(super) async fn add_resources(
     let reading = at_hand.reading;
     let people = people_of(&reading.message);
     let (kind, trigger) = (&*reading.header.message_type, &*reading.header.trigger);
-    let is_mapped = at_hand.gateway.limits.hl7_maps.has_work(kind, trigger, &reading.message);
+    let is_mapped = at_hand.gateway.limits.hl7_maps.has_work(kind, trigger, &reading.message)
+        && (kind != "ADT" || plan.is_by_person);
+    unread_segments::report(at_hand.gateway, (reading, is_mapped), plan);
     if plan.is_archived && !is_mapped {
         let position = MessagePosition::segment("MSH", 1).with_field(9);
         let reason = "messages of this kind are archived; they change no record";
         let code = ErrorCode::Hl7UnsupportedEvent;
         plan.left.push(Hl7Error { code, ..Hl7Error::understood(position, reason) });
     }
-    if !is_mapped && !says_more(plan, &people) {
-        return Ok(());
+    // Both futures are large, and a monitor's values need neither.
+    let stored = match merged_results::applies(plan) {
+        true => merged_results::locate(at_hand.gateway, plan).boxed().await?,
+        false => Vec::new(),
+    };
+    if is_mapped || says_more(plan, &people) {
+        make_resources(at_hand, plan, &people, is_mapped).boxed().await?;
     }
-    // Large, and a monitor's values need none of it.
-    make_resources(at_hand, plan, &people, is_mapped).boxed().await
+    merged_results::route(plan, stored);
+    Ok(())
 }
 
 async fn make_resources(
@@ -148,18 +156,19 @@ async fn make_resources(
         resources.settle_person(step).await?;
         resources.keep_stays_apart(step).await?;
         resources.keep_results_apart(step).await?;
-        let drafts = if let Command::ApplyAdt(report) = &step.command {
+        let found = if let Command::ApplyAdt(report) = &step.command {
             let Some(segments) = people.get(index) else { continue };
+            step.named.pids.extend(segments.first().map(Segment::sequence));
             resources.of_adt(&step.patient, report, segments).await?
         } else if let Command::RecordObservations(report) = &step.command {
             let segments = reported(people, report, is_only);
-            let found = resources.of_results(&step.patient, report, &segments).await?;
-            match is_mapped {
-                true => resources.of_maps(step, reading, found).await?,
-                false => found.0,
-            }
+            resources.of_results(&step.patient, report, &segments).await?
         } else {
             continue;
+        };
+        let drafts = match is_mapped {
+            true => resources.of_maps(step, reading, found).await?,
+            false => found.0,
         };
         step.writes = resources.writes(&step.patient, drafts).await?;
     }
@@ -312,15 +321,16 @@ impl ResourceMaker<'_> {
         Ok(())
     }
 
+    /// The resources of an ADT event, and the reference of its Encounter.
     async fn of_adt(
         &self,
         patient: &EntityId,
         report: &AdtReport,
         segments: &[Segment<'_>],
-    ) -> Result<Drafts, SubmitError> {
+    ) -> Result<(Drafts, Option<String>), SubmitError> {
         let command = Command::ApplyAdt(Box::new(report.clone()));
         let Some(known) = self.rehearse(patient, command).await? else {
-            return Ok(Drafts::new(patient, &[], false));
+            return Ok((Drafts::new(patient, &[], false), None));
         };
         let KnownThen { state, stays } = known;
         let movement = report.movement.as_ref().map(|(id, _)| id);
@@ -350,7 +360,7 @@ impl ResourceMaker<'_> {
                 drafts.push(made.map(|made| Draft::over(made, (Some(body), version))));
             }
         }
-        Ok(drafts)
+        Ok((drafts, stay.map(|_| format!("Encounter/{shown_as}"))))
     }
 
     /// Adds diagnoses, allergies, next of kin and coverage; returns `Encounter.diagnosis`.

@@ -36,6 +36,11 @@ use crate::gateway::{Caller, Gateway, Origin};
 use crate::identity::{PatientResolver, authority_row, source_rows, suspect_rows};
 use crate::quarantine::{self, RefusedInput};
 
+/// Begins the reason of a quarantine item whose message was accepted in part.
+pub(super) const PARTLY_TAKEN: &str = "taken without this: ";
+/// Begins the suffix under which such a message is processed again although it has a mark.
+pub(super) const COMPLETION: &str = ".repair-rest-";
+
 /// A message that was taken.
 #[derive(Debug)]
 pub(super) enum IntakeOutcome {
@@ -251,7 +256,7 @@ impl Intake<'_> {
             source: bounded_source(&self.reading.header.source),
             channel: self.sent.channel,
             code: first.code,
-            reason: format!("taken without this: {}{further}", first.reason),
+            reason: format!("{PARTLY_TAKEN}{}{further}", first.reason),
             location: first.position.to_string(),
             raw: Phi::new(self.sent.raw.to_vec()),
             content_type: CONTENT_TYPE.to_owned(),
@@ -273,7 +278,10 @@ impl Intake<'_> {
     /// Looks for the mark of this message: under its control id, or with its content when that id
     /// named another message before.
     async fn look(&self, is_name_taken: bool) -> Result<EarlierMessage, SubmitError> {
-        let name = self.name();
+        let mut name = self.name();
+        if self.sent.suffix.starts_with(COMPLETION) {
+            name.push_str(self.sent.suffix);
+        }
         let snapshot = self.gateway.runtime.snapshot().await?;
         let content = &self.sent.content.to_hex()[..16];
         let suffixes = [String::new(), format!("~{content}")];

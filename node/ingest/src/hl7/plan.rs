@@ -344,7 +344,7 @@ impl PlannedCommand {
         &report.observations
     }
 
-    fn new(patient: EntityId, command: Command) -> Self {
+    pub(super) fn new(patient: EntityId, command: Command) -> Self {
         Self {
             patient,
             command,

@@ -1,16 +1,18 @@
 //! Processes a quarantined item again, as it is or with bytes that a person repaired.
 
 use actors_runtime::SubmitError;
-use schema_hl7::MessagePosition;
 use schema_hl7::batch::{BatchItem, split};
+use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::audit::QUARANTINE_COMMAND;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, MessageDigest};
 use schema_wire::journal::QuarantineRecord;
 
+use super::content::content_of;
 use super::failure::MessageFailure;
-use super::intake::{IntakeOutcome, take};
+use super::intake::{COMPLETION, IntakeOutcome, PARTLY_TAKEN, take};
+use super::rehearse::rehearse;
 use crate::gateway::{Caller, Gateway, Origin};
 use crate::quarantine;
 
@@ -55,7 +57,9 @@ pub async fn replay(
         return settled_before(gateway, caller, &record).await;
     }
     let is_part = matches!(record.code, ErrorCode::Hl7Frame | ErrorCode::Hl7TooLarge);
+    let is_incomplete = record.reason.starts_with(PARTLY_TAKEN);
     let result = match &repaired {
+        _ if is_incomplete => complete(gateway, caller, &record, repaired.as_deref()).await,
         None if is_part => {
             let reason = "only a part of the message is kept; replay it with repaired bytes";
             Err(MessageFailure::content(record.code, MessagePosition::default(), reason))
@@ -64,13 +68,9 @@ pub async fn replay(
             let snapshot = gateway.runtime.snapshot().await?;
             let raw = quarantine::raw(&*snapshot, &record).await?;
             drop(snapshot);
-            take_all(gateway, caller, &raw, "").await
+            take_all(gateway, caller, (&raw, &record.id), "").await
         }
-        Some(bytes) => {
-            // Commands that the message gave before it failed keep their names to themselves.
-            let suffix = format!(".repair-{}-{}", record.id, record.attempts);
-            take_all(gateway, caller, bytes, &suffix).await
-        }
+        Some(bytes) => take_repaired(gateway, caller, &record, bytes).await,
     };
     let failure = match result {
         Ok(is_new) => {
@@ -87,7 +87,7 @@ pub async fn replay(
     let location = failure.location();
     let MessageFailure { code, reason, .. } = failure;
     // The kept bytes are what they were: what is wrong with others is not noted as theirs.
-    let noted = if repaired.is_some() || is_part {
+    let noted = if repaired.is_some() || is_part || is_incomplete {
         (record.code, record.reason.clone())
     } else {
         record.location.clone_from(&location);
@@ -97,12 +97,51 @@ pub async fn replay(
     Ok(Replayed::Refused { code, reason, location })
 }
 
+async fn take_repaired(
+    gateway: &Gateway,
+    caller: &Caller,
+    record: &QuarantineRecord,
+    bytes: &[u8],
+) -> Result<bool, MessageFailure> {
+    // Commands that the message gave before it failed keep their names to themselves.
+    let suffix = format!(".repair-{}-{}", record.id, record.attempts);
+    take_all(gateway, caller, (bytes, &record.id), &suffix).await
+}
+
+/// Stores the rest of a message that was accepted in part. Unchanged it would count as a duplicate,
+/// so it is processed under a new name, and only if nothing would be left out again (LOSS-1).
+async fn complete(
+    gateway: &Gateway,
+    caller: &Caller,
+    record: &QuarantineRecord,
+    repaired: Option<&[u8]>,
+) -> Result<bool, MessageFailure> {
+    let snapshot = gateway.runtime.snapshot().await?;
+    let raw = quarantine::raw(&*snapshot, record).await?;
+    drop(snapshot);
+    if let Some(bytes) = repaired.filter(|bytes| content_of(bytes) != content_of(&raw)) {
+        return take_repaired(gateway, caller, record, bytes).await;
+    }
+    let rehearsal = Box::pin(rehearse(gateway, caller, &raw, None)).await;
+    if let Some(failure) = rehearsal.failure.or_else(|| left_out(&rehearsal.warnings)) {
+        return Err(failure);
+    }
+    take_all(gateway, caller, (&raw, &record.id), &format!("{COMPLETION}{}", record.id)).await
+}
+
+/// The first part of a message that is not stored.
+fn left_out(warnings: &[Hl7Error]) -> Option<MessageFailure> {
+    let first = warnings.iter().find(|warning| warning.is_left_out())?;
+    let failure = MessageFailure::content(first.code, first.position, first.reason);
+    Some(MessageFailure { reason: format!("{PARTLY_TAKEN}{}", first.reason), ..failure })
+}
+
 /// Takes every message of the bytes; whether any was new. Stops at the first failure: what was
 /// taken until then is a repeat the next time.
 async fn take_all(
     gateway: &Gateway,
     caller: &Caller,
-    bytes: &[u8],
+    (bytes, item_id): (&[u8], &str),
     suffix: &str,
 ) -> Result<bool, MessageFailure> {
     let mut is_new = false;
@@ -112,6 +151,11 @@ async fn take_all(
                 let raw = (bytes.expose().as_slice(), "replay");
                 let attempt = Box::pin(take(gateway, caller, raw, suffix)).await;
                 is_new |= matches!(attempt.result?, IntakeOutcome::Accepted(_));
+                // The item itself is what keeps the missing part: it must stay open.
+                let is_kept_here = attempt.kept.is_some_and(|id| id.to_string() == item_id);
+                if let Some(failure) = left_out(&attempt.warnings).filter(|_| is_kept_here) {
+                    return Err(failure);
+                }
             }
             BatchItem::Refused { error, .. } => return Err(error.into()),
             BatchItem::Warning(_) => {}

@@ -66,5 +66,5 @@ fn a_site_makes_resources_of_its_own() {
     let text = format!("{ORDER}\nZFL|7|INF^Isolation^L|20261120");
     let flag = only(&mapped_by(&site, &text), "Flag");
     assert_eq!(flag["period"], json!({ "start": "2026-11-20" }));
-    assert!(site.knows("ORM", "O01") && !site.knows("ADT", "A01"));
+    assert!(site.knows("ORM", "O01") && !site.knows("QBP", "Q22"));
 }

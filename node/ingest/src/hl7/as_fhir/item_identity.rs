@@ -13,6 +13,10 @@ const ASSIGNED_BY: &str = "urn:medulla:assigned-by";
 /// The prefix of the senders' URIs in `meta.source`.
 pub(super) const SOURCE_URI: &str = "urn:medulla:source:";
 
+/// The statuses of an item that is stopped, suspended, cancelled or withdrawn.
+const STOPPED: [&str; 7] =
+    ["stopped", "on-hold", "cancelled", "revoked", "entered-in-error", "inactive", "resolved"];
+
 /// An item as a message describes it.
 pub(super) struct Item<'a> {
     pub(super) resource_type: &'a str,
@@ -38,7 +42,8 @@ pub(super) enum Decision {
     /// The positions of the candidates: the item itself, then those that share its status, such as
     /// the other tests of a cancelled order.
     Same(Vec<usize>),
-    /// The number belongs to items of several authorities.
+    /// The number belongs to items of several authorities, or a stop does not clearly mean the
+    /// item that has it.
     Ambiguous,
 }
 
@@ -110,6 +115,23 @@ impl Item<'_> {
         })
     }
 
+    /// Whether the message stops, suspends, cancels or withdraws the item.
+    fn is_stop(&self) -> bool {
+        let names = ["status", "lifecycleStatus", "clinicalStatus", "verificationStatus"];
+        let statuses = names.into_iter().filter_map(|name| self.body.get(name));
+        let mut codes =
+            statuses.filter_map(|one| one.pointer("/coding/0/code").unwrap_or(one).as_str());
+        self.action == Action::Other && codes.any(|code| STOPPED.contains(&code))
+    }
+
+    /// Whether only its status applies to a stored item: a stop never changes what was ordered.
+    pub(super) fn is_status_only(&self, stored: Option<&Value>) -> bool {
+        let name = rules(self.resource_type).code;
+        let Some((sent, stored)) = self.body.get(name).zip(stored) else { return false };
+        let code = compare((sent, self.aliases), &stored[name]);
+        self.is_stop() && !matches!(code, CodeMatch::Same | CodeMatch::Unknown)
+    }
+
     /// The `meta` of a new item: it records who assigned its numbers if the message does not.
     pub(super) fn meta(&self, sender: &str) -> Option<Value> {
         let is_needed = self.numbers().any(|(number, _)| number.system.is_empty());
@@ -127,12 +149,27 @@ fn sender_of(body: &Map<String, Value>) -> Option<&str> {
     }
 }
 
+/// Whether two senders state different facilities (MSH-4).
+fn are_different_facilities(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|sender| sender.rsplit_once("%7C").unwrap_or_default().1);
+    !one.is_empty() && !other.is_empty() && !one.eq_ignore_ascii_case(other)
+}
+
+/// Whether each facility numbers the items of a type itself. A policy number, for example, is the
+/// same everywhere.
+fn is_numbered_locally(resource_type: &str) -> bool {
+    !rules(resource_type).code.is_empty()
+        || matches!(resource_type, "Appointment" | "DocumentReference")
+}
+
 /// How firmly the numbers tie a received item to a stored one, the weakest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Tie {
     /// They share a name that is no number, such as the allergen.
     Name,
-    /// They share a number without an authority, and come from different senders.
+    /// They share a number without an authority, and come from different facilities.
+    OtherFacility,
+    /// The same from different senders of one facility.
     OtherSender,
     /// The same from one sender.
     Sender,
@@ -145,6 +182,8 @@ enum Tie {
 struct Fit {
     /// 2: the same code; 1: no evidence; 0: another code, which the number outweighs.
     code: u8,
+    /// Whether the codes can mean the same.
+    is_compatible: bool,
     tie: Tie,
     has_same_time: bool,
 }
@@ -170,6 +209,9 @@ impl Comparison<'_> {
         let is_mixed =
             best_fits().any(|(_, (_, other))| !self.authorities.are_same(other, authority));
         let is_undecided = same.len() > 1 && (is_mixed || best.code == 0);
+        if item.is_stop() && (!best.is_compatible || best.tie == Tie::OtherFacility) {
+            return Decision::Ambiguous;
+        }
         match item.action {
             Action::Change if is_undecided && best.code == 0 => Decision::New,
             Action::Change | Action::Other if is_undecided => Decision::Ambiguous,
@@ -199,6 +241,14 @@ impl Comparison<'_> {
             }
         }
         let (tie, authority) = self.tie(item, stored, code)?;
+        // An outside laboratory reports on an order under the placer's bare number.
+        let is_fulfilment = item.resource_type == "ServiceRequest"
+            && item.action == Action::Other
+            && code != CodeMatch::Unknown;
+        if tie == Tie::OtherFacility && !is_fulfilment && !item.is_stop() {
+            return None;
+        }
+        let is_compatible = code != CodeMatch::Different;
         let has_same = |name: &str| {
             let (sent, stored) = (item.body.get(name)?, stored.get(name)?);
             Some(sent == stored)
@@ -219,7 +269,7 @@ impl Comparison<'_> {
         };
         let times = ["occurrenceDateTime", "dosageInstruction"];
         let has_same_time = times.into_iter().find_map(has_same).unwrap_or(false);
-        Some((Fit { code, tie, has_same_time }, authority))
+        Some((Fit { code, is_compatible, tie, has_same_time }, authority))
     }
 
     /// Compares the numbers; `None` if they belong to different items.
@@ -248,6 +298,12 @@ impl Comparison<'_> {
                 } else if is_comparable {
                     let tie = match sender {
                         _ if is_qualified => Tie::Authority,
+                        Some(sender)
+                            if is_numbered_locally(item.resource_type)
+                                && are_different_facilities(sender, self.sender) =>
+                        {
+                            Tie::OtherFacility
+                        }
                         Some(sender) if sender != self.sender => Tie::OtherSender,
                         Some(_) | None => Tie::Sender,
                     };

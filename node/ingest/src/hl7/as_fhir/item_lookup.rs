@@ -31,6 +31,13 @@ pub(super) struct Located {
     pub(super) meta: Option<Value>,
 }
 
+impl Located {
+    /// The stored resource.
+    pub(super) fn body(&self) -> Option<&Value> {
+        self.known.as_ref()?.body.as_ref()
+    }
+}
+
 /// The result of a lookup.
 pub(super) enum Lookup {
     New,

@@ -261,6 +261,7 @@ impl Drafts {
             },
         };
         let (located, status) = (found.remove(0), status_of(&body));
+        let body = if item.is_status_only(located.body()) { status.clone() } else { body };
         let id = located.id.clone();
         if let Some(draft) = self.describe(maker, (resource_type, located), (body, position)) {
             draft.order = if draft.order == 0 { order } else { draft.order };

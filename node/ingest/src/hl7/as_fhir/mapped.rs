@@ -144,8 +144,8 @@ impl ResourceMaker<'_> {
         let also: Vec<Segment<'_>> = also.collect();
         let shown_as = stay.as_deref().and_then(|stay| stay.strip_prefix("Encounter/"));
         self.add_findings(&mut drafts, &also, shown_as.unwrap_or_default()).await?;
-        // What of it is refused must not be lost; results count without their specimens.
-        let is_essential = !matches!(kind, "ORU" | "OUL");
+        // What of it is refused must not be lost; results and ADT events count without it.
+        let is_essential = !matches!(kind, "ADT" | "ORU" | "OUL");
         let mut all = Vec::with_capacity(mapped.resources.len());
         for (index, resource) in mapped.resources.into_iter().enumerate() {
             all.extend(self.settled(&mut drafts.items, (resource, index), is_essential).await?);
@@ -228,8 +228,8 @@ impl ResourceMaker<'_> {
                 }
                 Lookup::Ambiguous if is_essential => {
                     return Err(conflict(format!(
-                        "{}: several items have this number; expected its assigning authority or \
-                         the code of the item",
+                        "{}: the number does not identify one item; expected its assigning \
+                         authority and the code of the stored item",
                         resource.position
                     )));
                 }
@@ -313,6 +313,10 @@ impl ResourceMaker<'_> {
         at: Timestamp,
     ) {
         let kind = resource.resource_type.as_str();
+        let (said, defaults, ended) = match item_of(resource).0.is_status_only(located.body()) {
+            true => (status_of(&said), Map::new(), &[][..]),
+            false => (said, defaults, &resource.ended[..]),
+        };
         if let Some(same) = drafts.find(kind, &located.id) {
             absorb(&mut same.body, said);
             return fill(self, &mut same.body, defaults);
@@ -322,7 +326,7 @@ impl ResourceMaker<'_> {
         if stated::at(fields).is_some_and(|known| known > at) {
             fill(self, fields, said);
         } else {
-            resource.ended.iter().for_each(|name| drop(fields.shift_remove(name)));
+            ended.iter().for_each(|name| drop(fields.shift_remove(name)));
             overlay(self, fields, said);
             stated::set(fields, at);
         }

@@ -5,7 +5,7 @@ use actors_runtime::{SubmitError, query};
 use schema_drafts::DraftName;
 use schema_fhir::render::encounter_id;
 use schema_hl7::message::Segment;
-use schema_types::ids::{EntityId, MessageDigest, ObservationId};
+use schema_types::ids::EntityId;
 use schema_v2map::Action;
 use serde_json::{Map, Value, json};
 
@@ -15,13 +15,11 @@ use super::made::{Draft, Drafts};
 use super::report::{Order, ReportedResults, numbered_orders, with_results};
 use super::{KnownThen, ResourceMaker, is_vital};
 use crate::fhir::derived;
+use crate::hl7::merged_results::{LOOKUPS_AT_ONCE_MAX, patient_specific_id};
 use crate::hl7::plan::PlannedCommand;
 use crate::merged;
 
 const REQUEST: &str = "ServiceRequest";
-
-/// Results whose ids are looked up concurrently.
-const LOOKUPS_AT_ONCE_MAX: usize = 32;
 
 impl ResourceMaker<'_> {
     /// A filler number that is reused for another patient gives a result the id of that patient's.
@@ -52,9 +50,7 @@ impl ResourceMaker<'_> {
                 if records.iter().flatten().any(|record| owners.contains(record)) {
                     continue;
                 }
-                let name = format!("{}\n{}", observation.id, patient.key());
-                let digest = MessageDigest::of(name.as_bytes()).to_hex();
-                let own = ObservationId::new(format!("hl7-{}", &digest[..32]));
+                let own = patient_specific_id(&observation.id, patient);
                 // By its first id the patient recognises a result that a correction has moved away.
                 let mut others = report.other_names.remove(&observation.id).unwrap_or_default();
                 others.push(observation.id.clone());
@@ -144,10 +140,7 @@ impl ResourceMaker<'_> {
             return Ok(None);
         };
         // Of several equal orders the first open one is answered.
-        let is_active = |one: &Located| {
-            let body = one.known.as_ref().and_then(|known| known.body.as_ref());
-            body.is_some_and(|body| body["status"] == "active")
-        };
+        let is_active = |one: &Located| one.body().is_some_and(|body| body["status"] == "active");
         let located = found.swap_remove(found.iter().position(is_active).unwrap_or(0));
         let reference = format!("{REQUEST}/{}", located.id);
         if order.is_final() && is_active(&located) && drafts.find(REQUEST, &located.id).is_none() {

@@ -154,3 +154,17 @@ async fn a_claim_outside_a_transaction_set_is_quarantined_loss_1() {
     assert_eq!(answer.at("/left_out/0/code"), "MED-FILE-006");
     assert_eq!(answer.list("/quarantined").len(), 1);
 }
+
+#[tokio::test]
+async fn another_side_or_a_void_of_another_service_is_another_claim() {
+    let node = Node::new().await;
+    let claim = async |claim: Claim, service: &str| {
+        stored(&node, claim.text().replace("99213", service), "Claim").await
+    };
+    let left = claim(CLAIM, "73030:LT").await;
+    assert_ne!(claim(CLAIM, "73030:RT").await, left);
+    assert_eq!(claim(CLAIM, "73030:LT:59").await, left, "a resubmission");
+    let void = Claim { day: "20261110", frequency: '8', prior: "ICN9", ..CLAIM };
+    assert_ne!(claim(void, "80053").await, left);
+    assert_eq!(read(&node, &left).await["status"], "active");
+}

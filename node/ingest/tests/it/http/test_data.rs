@@ -79,3 +79,37 @@ async fn a_test_system_ignores_marks_but_not_source_profiles() {
     assert_quarantined(upload(&node, CLAIM.text()).await);
     assert_quarantined(node.put("/fhir/Patient/p4", &patient("p4")).await);
 }
+
+#[tokio::test]
+async fn results_of_a_marked_patient_do_not_reach_the_record_with_that_number() {
+    let node = Node::new().await;
+    let identifier = json!([{ "system": "urn:north:mrn", "value": "4711" }]);
+    let real = json!({ "resourceType": "Patient", "id": "p", "identifier": identifier });
+    node.put("/fhir/Patient/p", &real).await.expect(201);
+    let marked = labelled(real.clone(), "security");
+    let result = |subject: &str| {
+        json!({
+            "resourceType": "Observation", "status": "final", "code": { "text": "Potassium" },
+            "subject": { "reference": subject },
+        })
+    };
+    let url = "urn:uuid:7d1f0c1e-52a4-4d0b-9c53-0a6f5b1e2c11";
+    let entries = |person: &Value| {
+        let condition = "Patient?identifier=urn:north:mrn|4711";
+        let create = json!({ "method": "POST", "url": "Patient", "ifNoneExist": condition });
+        let add = json!({ "method": "POST", "url": "Observation" });
+        [
+            json!({ "fullUrl": url, "resource": person, "request": create }),
+            json!({ "resource": result(url), "request": add }),
+        ]
+    };
+    assert_quarantined(node.post("/fhir", &bundle("transaction", &entries(&marked))).await);
+    node.post("/fhir", &bundle("batch", &entries(&marked))).await.expect(200);
+    let mut containing = result("#p");
+    containing["contained"] = json!([marked]);
+    assert_quarantined(node.post("/fhir/Observation", &containing).await);
+    assert_eq!(count(&node, "Observation").await, 0);
+
+    node.post("/fhir", &bundle("transaction", &entries(&real))).await.expect(200);
+    assert_eq!((count(&node, "Patient").await, count(&node, "Observation").await), (1, 1));
+}

@@ -1,8 +1,10 @@
 //! One item never replaces another, and updates find their item, also across merges.
 
+use node_ingest::hl7::{Replayed, replay};
+use schema_types::measure::Measure;
 use serde_json::Value;
 
-use crate::mllp::world::{Ack, World, join};
+use crate::mllp::world::{Ack, World, join, person};
 
 /// Sends messages whose times increase.
 struct Feed {
@@ -22,8 +24,10 @@ impl Feed {
     ) -> Ack {
         self.count += 1;
         let count = self.count;
-        let msh =
-            format!("MSH|^~\\&|{sender}|NORTH|||2026112009{count:02}00||{kind}|C{count}|P|2.5.1");
+        let (sender, facility) = sender.split_once('|').unwrap_or((sender, "NORTH"));
+        let msh = format!(
+            "MSH|^~\\&|{sender}|{facility}|||2026112009{count:02}00||{kind}|C{count}|P|2.5.1"
+        );
         let pid = format!("PID|1||{mrn}^^^NORTH^MR||Canary^Ada||19610504|F");
         self.world.client().await.exchange(&join(&[&[&*msh, &*pid], segments].concat())).await
     }
@@ -175,4 +179,85 @@ async fn items_follow_chains_of_merges_and_an_unmerge() {
     assert_eq!(feed.drugs("1").await, ["DIG stopped"]);
     assert_eq!(feed.drugs("3").await, ["DIG active", "INS stopped"]);
     feed.world.verify_audit().await;
+}
+
+#[tokio::test]
+async fn a_stop_that_names_another_drug_never_overwrites() {
+    let mut feed = Feed::new().await;
+    feed.send(("RX", "RDE^O11", "1"), &["ORC|NW|5^RX", DIGOXIN]).await;
+    let ack = feed.exchange(("RX", "RDE^O11", "1"), &["ORC|DC|5^RX", INSULIN]).await;
+    assert_eq!((ack.msa().0, ack.code()), ("AE", "MED-PAT-010"), "{}", ack.0);
+    assert_eq!(feed.drugs("1").await, ["DIG active"]);
+    feed.send(("RX", "RDE^O11", "1"), &["ORC|DC|5^RX", "RXE||0173^Lanoxin^NDC|125||ug"]).await;
+    assert_eq!(feed.drugs("1").await, ["DIG stopped"]);
+}
+
+#[tokio::test]
+async fn a_bare_number_of_another_facility_is_another_order() {
+    let mut feed = Feed::new().await;
+    feed.send(("WARD", "RDE^O11", "1"), &["ORC|NW|5^WARD", DIGOXIN]).await;
+    let ack = feed.exchange(("ONC|SOUTH", "ORM^O01", "1"), &["ORC|DC|5"]).await;
+    assert_eq!((ack.msa().0, ack.code()), ("AE", "MED-PAT-010"), "{}", ack.0);
+    feed.send(("ONC|SOUTH", "RDE^O11", "1"), &["ORC|NW|5", DIGOXIN]).await;
+    feed.send(("ONC|SOUTH", "ORM^O01", "1"), &["ORC|DC|5"]).await;
+    assert_eq!(feed.drugs("1").await, ["DIG active", "DIG stopped"]);
+}
+
+#[tokio::test]
+async fn results_follow_a_merge_in_both_directions() {
+    for (holder, other) in [("1", "2"), ("2", "1")] {
+        let mut feed = Feed::new().await;
+        let obr = "OBR|1||F1|2823-3^Potassium^LN|||20261120080000";
+        let obx = |value: &str, status: &str| {
+            format!("OBX|1|NM|2823-3^Potassium^LN||{value}|mmol/L|||||{status}")
+        };
+        feed.send(("ADT", "ADT^A28", other), &[]).await;
+        feed.send(("LAB", "ORU^R01", holder), &[obr, &obx("6.8", "F")]).await;
+        feed.send(("ADT", "ADT^A40", "2"), &["MRG|1^^^NORTH^MR"]).await;
+        feed.world.settled("NORTH.1", |state| state.merged_into.is_some()).await;
+        feed.send(("LAB", "ORU^R01", other), &[obr, &obx("6.8", "F")]).await;
+        feed.send(("LAB", "ORU^R01", other), &[obr, &obx("4.1", "C")]).await;
+        for (mrn, expected) in [(holder, &["4.1"][..]), (other, &[])] {
+            let state = feed.world.state(&format!("NORTH.{mrn}")).await;
+            let values =
+                state.measures.get(&Measure::Potassium).into_iter().flat_map(|all| all.iter());
+            assert_eq!(
+                values.map(|one| one.value.to_string()).collect::<Vec<_>>(),
+                expected,
+                "{mrn}"
+            );
+        }
+        let reports = feed.world.resources(&format!("NORTH.{holder}"), "DiagnosticReport").await;
+        assert_eq!(reports[0]["result"].as_array().unwrap().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_procedure_in_an_adt_message_is_stored_once() {
+    let mut feed = Feed::new().await;
+    for _ in 0..2 {
+        let segments = ["PV1|1|I", "PR1|1||0FT44ZZ^Cholecystectomy^I10P||20261119101500"];
+        feed.send(("ADT", "ADT^A08", "1"), &segments).await;
+    }
+    let procedures = feed.listed(("1", "Procedure"), ["/code/coding/0/code", "/status"]).await;
+    assert_eq!(procedures, ["0FT44ZZ completed"]);
+}
+
+#[tokio::test]
+async fn a_continuation_stays_in_quarantine_until_it_is_stored_loss_1() {
+    let mut feed = Feed::new().await;
+    let report =
+        ["OBR|1||F1|PATH^Pathology^L", "OBX|1|TX|PATH^Pathology^L||Margins ", "ADD|involved"];
+    let ack = feed.exchange(("LAB", "ORU^R01", "1"), &report).await;
+    assert!(ack.0.contains("ADD"), "{}", ack.0);
+    let (world, caller) = (&feed.world, person());
+    for _ in 0..2 {
+        let record = world.quarantined().await.remove(0);
+        let replayed = replay(&world.gateway, &caller, record, None).await.unwrap();
+        assert!(matches!(replayed, Replayed::Refused { .. }), "{replayed:?}");
+    }
+    let record = world.quarantined().await.remove(0);
+    let joined = String::from_utf8(world.raw(&record).await).unwrap().replace("\rADD|", "");
+    let replayed = replay(&world.gateway, &caller, record, Some(joined.into_bytes())).await;
+    assert_eq!(replayed.unwrap(), Replayed::Accepted);
 }
