@@ -58,7 +58,8 @@ pub fn split_line(text: &str) -> (&str, &str) {
     text.split_at(end + ending)
 }
 
-fn lines(mut text: &str) -> impl Iterator<Item = &str> {
+/// The lines of a text with their endings.
+pub fn lines(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let (line, rest) = split_line(text);
         text = rest;

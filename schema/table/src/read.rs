@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use schema_drafts::delimited::{self, Row};
+use schema_drafts::delimited::{self, Row, RowFault};
 use schema_drafts::{Draft, DraftName, LeftOut, Part, PartList, Parts, Reading, Refusal, link};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
@@ -56,7 +56,7 @@ pub fn read_parts(
         });
         match converted.and_then(|drafts| builder.check_repeats(drafts, number)) {
             Ok(drafts) => builder.add(drafts, (&place, text)),
-            Err(reason) => builder.skip(LeftOut::new(ErrorCode::FileValue, place, reason), text),
+            Err(reason) => builder.skip((number, reason), text),
         }
         builder.finished.check()?;
     }
@@ -171,10 +171,20 @@ impl<'a> PartBuilder<'a> {
         }
     }
 
-    fn skip(&mut self, left: LeftOut, text: &str) {
+    /// Skips a row. After a quotation mark that is not closed, its text includes the following
+    /// lines that cannot be read as rows; each is listed.
+    fn skip(&mut self, (number, reason): (usize, String), text: &str) {
         self.close();
-        let part = self.append((&left.place, text));
-        part.left.push(left);
+        let left =
+            |number, reason| LeftOut::new(ErrorCode::FileValue, format!("row {number}"), reason);
+        let is_unclosed = reason == RowFault::UnclosedQuote.to_string();
+        let part = self.append((&format!("row {number}"), text));
+        part.left.push(left(number, reason));
+        let attached = delimited::lines(text).zip(number..).skip(1);
+        for (_, line) in attached.filter(|(text, _)| is_unclosed && !text.trim().is_empty()) {
+            let reason = format!("cannot be read as a row, and may continue row {number}");
+            part.left.push(left(line, reason));
+        }
         self.close();
     }
 }

@@ -168,6 +168,13 @@ fn every_row_is_stored_or_skipped_with_its_text_loss_1() {
 }
 
 #[test]
+fn unreadable_lines_after_an_unclosed_quote_are_listed_loss_1() {
+    let parts = take(TABLE.replace("75,5\n", "\"75\n7;Brook\n").as_bytes()).unwrap();
+    let left = parts.iter().flat_map(|part| &part.left).map(|left| left.place.as_str());
+    assert_eq!(left.collect::<Vec<_>>(), ["row 3", "row 4"]);
+}
+
+#[test]
 fn a_quoted_cell_may_have_several_lines() {
     let parts = take(TABLE.replace("Hill; Jr", "Hill;\nJr").as_bytes()).unwrap();
     assert_eq!(skipped(&parts), []);
