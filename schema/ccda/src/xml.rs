@@ -18,8 +18,8 @@ const WITHIN_WORDS: [&str; 4] = ["content", "sub", "sup", "linkHtml"];
 const NARRATIVE_ELEMENT_BYTES: usize = 256;
 /// Estimated bytes of another element, in the tree and as part of a resource.
 const ELEMENT_BYTES: usize = 448;
-/// Children of one element from which each further one counts as [`LISTED_ELEMENT_BYTES`], unless it
-/// starts an entry: entries have a limit of their own.
+/// Children of one element from which each further one counts as [`LISTED_ELEMENT_BYTES`], unless
+/// it starts an entry: entries have a limit of their own.
 const CHILDREN_USUAL: usize = 1_000;
 /// Estimated bytes of such a name, address or identifier in all copies of its resource.
 const LISTED_ELEMENT_BYTES: usize = 8_192;

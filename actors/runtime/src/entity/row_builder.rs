@@ -117,9 +117,9 @@ impl<'a> RowBuilder<'a> {
                 Effect::ClearIndex(entry) => {
                     let key = index_key(self.entity, &entry);
                     // A Patient resource that keeps a former name or number has the same row.
-                    let is_set = |row: &Mutation| matches!(row, Mutation::Set { key: set, .. } if *set == key);
                     let is_shared = matches!(entry, IndexEntry::Found(_))
-                        && self.rows[..attached].iter().any(is_set);
+                        && self.rows[..attached]
+                            .contains(&Mutation::set(key.clone(), Bytes::new()));
                     if !is_shared {
                         self.rows.push(Mutation::clear(key));
                     }

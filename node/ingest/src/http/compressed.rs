@@ -84,9 +84,8 @@ fn unpack(
             return Err(BodyError::TooLarge(held.into()));
         }
         if held.len() > expanded_max {
-            let reason = format!(
-                "the body expands to more than {GZIP_RATIO_MAX} times its size; send it uncompressed"
-            );
+            let reason =
+                format!("the body expands more than {GZIP_RATIO_MAX} times; send it uncompressed");
             return Err(BodyError::Failed(ApiError::new(ErrorCode::FhirTooLarge, reason)));
         }
         if read < PIECE_BYTES {
