@@ -2,6 +2,7 @@
 //! store, and resumes where it stopped after a restart.
 
 use actors_store::keys::{self, Family};
+use actors_store::tuple::TupleWriter;
 use actors_store::{Mutation, RangeQuery};
 use bytes::Bytes;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
@@ -14,7 +15,7 @@ use crate::rows::found::{REINDEXED, reindexed_mark};
 use crate::rows::index::damaged;
 use crate::rows::{Host, blob, entity_ref, found_people};
 
-/// The key of the first resource row that is not done.
+/// The hash of the first entity that is not done. These rows are not encrypted: no key or id.
 const CURSOR: &str = "reindex-cursor";
 /// The fact that the rows of all demographics are done.
 const PEOPLE_DONE: &str = "people-found-2";
@@ -33,22 +34,28 @@ pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
         return Ok(());
     }
     let mut rest = keys::family_range(Family::Resource);
-    rest.begin = snapshot.get(&keys::meta(CURSOR)).await?.unwrap_or(rest.begin);
+    let cursor = snapshot.get(&keys::meta(CURSOR)).await?;
+    if let Some(hash) = cursor.and_then(|value| <[u8; 8]>::try_from(&value[..]).ok()) {
+        let hash = TupleWriter::with_capacity(9).unsigned(u64::from_be_bytes(hash)).finish();
+        rest.begin = [rest.begin, hash].concat().into();
+    }
     drop(snapshot);
     fill_missing(node, Missing { done: keys::meta(PEOPLE_DONE), rows: found_people::rows }).await?;
     while !node.is_ending() {
         let mut snapshot = store.begin().await?;
         let page = snapshot.range(RangeQuery::forward(rest.clone(), PAGE_VERSIONS)).await?;
-        if page.items.is_empty() && !page.more {
+        // An encrypted store does not return ids in their order, so keys must not be compared.
+        let resources = page.items.iter().map(|(key, _)| parse(key));
+        let mut resources = resources.collect::<Result<Vec<_>, _>>()?;
+        resources.dedup();
+        let Some((owner, resource_type, id)) = resources.last() else {
             let done = vec![Mutation::clear(keys::meta(CURSOR)), reindexed_mark()];
             return blob::stage(store, done).await;
-        }
+        };
+        rest.begin = keys::resource_versions(entity_ref(owner), resource_type, id).end;
+        let cursor = Mutation::set(keys::meta(CURSOR), owner.hash().to_be_bytes().to_vec());
         let mut mutations = Vec::new();
-        for (key, _) in &page.items {
-            if *key < rest.begin {
-                continue;
-            }
-            let (owner, resource_type, id) = parse(key)?;
+        for (owner, resource_type, id) in resources {
             let stored = query::resource(&*snapshot, &owner, &resource_type, &id, None).await;
             let stored = match stored {
                 Ok(stored) => stored,
@@ -60,9 +67,8 @@ pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
             };
             let keys = stored.iter().flat_map(|stored| rows(&owner, stored));
             mutations.extend(keys.map(|key| Mutation::set(key, Bytes::new())));
-            rest.begin = keys::resource_versions(entity_ref(&owner), &resource_type, &id).end;
         }
-        mutations.push(Mutation::set(keys::meta(CURSOR), rest.begin.clone()));
+        mutations.push(cursor);
         blob::stage(store, mutations).await?;
         tokio::task::yield_now().await;
     }

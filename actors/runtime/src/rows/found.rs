@@ -113,7 +113,10 @@ pub async fn is_complete(snapshot: &dyn Snapshot) -> Result<bool, SubmitError> {
 }
 
 /// Whether no resource dates from a release that wrote no rows at all.
-pub(crate) async fn has_first_rows(snapshot: &dyn Snapshot) -> Result<bool, SubmitError> {
+///
+/// # Errors
+/// [`SubmitError`] when the store cannot be read.
+pub async fn has_first_rows(snapshot: &dyn Snapshot) -> Result<bool, SubmitError> {
     Ok(snapshot.get(&keys::meta(COMPLETE)).await?.is_some())
 }
 

@@ -50,6 +50,7 @@ pub(super) async fn search_all(api: &Api, path: &str) -> Result<Vec<Value>, ApiF
     loop {
         let mut page: Value = api.get(&format!("{path}&_count={READ_MAX}{after}")).await?;
         let entries = page.get_mut("entry").and_then(Value::as_array_mut).into_iter().flatten();
+        let entries = entries.filter(|entry| entry["search"]["mode"] != "outcome");
         all.extend(entries.filter_map(|entry| Some(entry.get_mut("resource")?.take())));
         let mut links = page["link"].as_array().into_iter().flatten();
         let next = links.find(|link| link["relation"] == "next");

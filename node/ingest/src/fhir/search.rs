@@ -44,6 +44,8 @@ pub(crate) struct Searcher<'a> {
     pub(crate) base_url: &'a str,
     /// What becomes of parameters that there are not.
     pub(crate) handling: Handling,
+    /// Whether the Bundle goes to a client, which can tell a warning from a match.
+    pub(super) takes_warnings: bool,
     /// Who was asked for which type, and so recorded the access.
     asked: Mutex<BTreeSet<(EntityId, String)>>,
 }
@@ -51,7 +53,7 @@ pub(crate) struct Searcher<'a> {
 impl<'a> Searcher<'a> {
     pub(crate) const fn new(gateway: &'a Gateway, caller: &'a Caller, base_url: &'a str) -> Self {
         let asked = Mutex::new(BTreeSet::new());
-        Self { gateway, caller, base_url, handling: Handling::Strict, asked }
+        Self { gateway, caller, base_url, handling: Handling::Strict, takes_warnings: false, asked }
     }
 
     /// Notes that an entity was asked, and so recorded the access.
@@ -169,7 +171,11 @@ async fn answer(library: &Library<'_>, scope: Scope<'_>, query: &Query) -> Resul
     let included = shown(searcher, included).await?;
     let is_counted = query.summary == Summary::Count;
     let links = searchset::Links { path: scope.path(), next: next.filter(|_| !is_counted) };
-    Ok(searchset::bundle(searcher, query, (page.total, links), (&matches, &included)))
+    let mut bundle = searchset::bundle(searcher, query, (page.total, links), (&matches, &included));
+    if library.is_reindexing && searcher.takes_warnings {
+        searchset::warn_of_reindexing(&mut bundle);
+    }
+    Ok(bundle)
 }
 
 /// Ids of the live resources of a type that a query finds; at most `matches_max`.

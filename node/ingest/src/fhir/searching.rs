@@ -132,6 +132,7 @@ async fn search_in(
     let base_url = base_url(app, asked);
     let (gateway, caller) = (&app.gateway, &asked.caller);
     let mut searcher = search::Searcher::new(gateway, caller, &base_url);
+    searcher.takes_warnings = true;
     if Preferences::of(&asked.headers).is_lenient {
         searcher.handling = Handling::Lenient;
     }

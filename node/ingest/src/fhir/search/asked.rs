@@ -195,7 +195,7 @@ fn replace(condition: &mut Condition, id: &str, keys: &[String]) {
 }
 
 /// The keys of a person's record and of those that were retired into it.
-async fn records_of(library: &Library<'_>, id: &str) -> Result<Vec<String>, ApiError> {
+pub(super) async fn records_of(library: &Library<'_>, id: &str) -> Result<Vec<String>, ApiError> {
     let gateway = library.searcher.gateway;
     let patient = whom::known_in(gateway, &library.snapshot, id).await?;
     let (mut keys, mut waiting) = (Vec::new(), vec![patient]);

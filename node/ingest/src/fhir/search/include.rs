@@ -103,11 +103,11 @@ impl Library<'_> {
                 };
                 let mut unindexed = Vec::new();
                 for to in targets.iter().filter(can_refer) {
-                    let wanted = super::reference_to(&to.key());
-                    let condition = refers(vec![wanted.clone()]);
+                    let wanted = self.references_to(to).await?;
+                    let condition = refers(wanted.clone());
                     match self.way(of, &condition, going).await? {
                         Some(streams) => self.collect(streams, &condition, &mut found).await?,
-                        None => unindexed.push(wanted),
+                        None => unindexed.extend(wanted),
                     }
                 }
                 // One scan of the type serves all targets for which there is no index.

@@ -60,9 +60,10 @@ impl Library<'_> {
             let of = target.types.iter().find(|of| **of == to.resource_type);
             let Some(of) = of.filter(|_| to.url.is_empty()) else { continue };
             self.check_effort()?;
-            let Some(other) = self.named(of, &to.id).await? else { continue };
-            if Box::pin(self.holds(&target.condition, &other)).await? {
-                return Ok(true);
+            for other in self.referred_to(of, &to.id).await? {
+                if Box::pin(self.holds(&target.condition, &other)).await? {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)
@@ -73,7 +74,7 @@ impl Library<'_> {
         let refers = Criterion {
             parameter: target.reference,
             modifier: Modifier::None,
-            values: vec![super::reference_to(&found.key())],
+            values: self.references_to(found).await?,
         };
         let refers = Condition::All(vec![Condition::Own(refers), (*target.condition).clone()]);
         for of in &target.types {

@@ -13,7 +13,9 @@ use actors_runtime::load::Loaded;
 use actors_runtime::moments::Direction;
 use actors_runtime::query;
 use actors_store::Snapshot;
-use schema_r4::search::{IndexedResource, ReferenceValue, SearchValue, Token, index, parameter};
+use schema_r4::search::{
+    IndexedResource, ReferenceValue, SearchValue, Token, Wanted, index, parameter,
+};
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::patient::PatientState;
@@ -28,7 +30,7 @@ use crate::fhir::person_news::as_known;
 use crate::fhir::read::{FoundResource, learned_at, person};
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::fhir::{index as owners, older, stored};
-use crate::http::limits::SEARCH_LOOKED_AT_MAX;
+use crate::http::limits::{JOINED_RECORDS_MAX, SEARCH_LOOKED_AT_MAX};
 use crate::identity::{Authorities, Knowledge};
 
 /// A resource with what it is found by.
@@ -69,14 +71,17 @@ pub(crate) struct Library<'a> {
     pub(super) dates: (i64, i64),
     /// Whether words are looked for anywhere in resources.
     pub(super) reads_texts: bool,
+    /// Whether rows that an earlier release omitted may still be missing.
+    pub(super) is_reindexing: bool,
 }
 
 impl<'a> Library<'a> {
     pub(crate) async fn open(searcher: &'a Searcher<'a>) -> Result<Self, ApiError> {
         let gateway = searcher.gateway;
-        older::complete(gateway).await?;
+        let is_reindexing = !older::prepare_search(gateway).await?;
         Ok(Self {
             searcher,
+            is_reindexing,
             snapshot: RenewedSnapshot::begin(&gateway.runtime).await?,
             authorities: gateway.registry.current(gateway).await?,
             people: Mutex::default(),
@@ -211,6 +216,41 @@ impl<'a> Library<'a> {
     pub(super) async fn retired_into(&self, patient: &EntityId) -> Result<Vec<EntityId>, ApiError> {
         let who = self.person(patient).await?;
         Ok(who.map_or_else(Vec::new, |who| who.record.state.links.keys().cloned().collect()))
+    }
+
+    /// References to a resource; for a patient also to the records that were merged into it.
+    pub(super) async fn references_to(&self, found: &FoundMatch) -> Result<Vec<Wanted>, ApiError> {
+        let key = found.key();
+        let mut ids = vec![key.id.clone()];
+        if key.resource_type == "Patient" {
+            let merged = super::asked::records_of(self, &key.id).await?;
+            ids.extend(merged.into_iter().filter(|id| *id != key.id));
+        }
+        let reference = |id| super::reference_to(&ResourceKey { id, ..key.clone() });
+        Ok(ids.into_iter().map(reference).collect())
+    }
+
+    /// The resource that a reference names; for a patient also those that it was merged into.
+    pub(super) async fn referred_to(
+        &self,
+        resource_type: &str,
+        id: &str,
+    ) -> Result<Vec<Arc<FoundMatch>>, ApiError> {
+        let mut found = Vec::from_iter(self.named(resource_type, id).await?);
+        if resource_type != "Patient" {
+            return Ok(found);
+        }
+        let mut record = self.searcher.gateway.patient(id);
+        for _ in 0..JOINED_RECORDS_MAX {
+            let who = self.person(&record).await?;
+            let Some((survivor, _)) = who.and_then(|who| who.record.state.merged_into.clone())
+            else {
+                return Ok(found);
+            };
+            found.extend(self.named(resource_type, survivor.key()).await?);
+            record = survivor;
+        }
+        Err(super::too_many())
     }
 
     /// What a resource is found by, with one name for each authority.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use schema_fhir::outcome::{IssueSeverity, message};
 use schema_r4::search::{Query, SearchProblem};
 use schema_r4::subset::subset;
 use serde_json::{Map, Value, json};
@@ -72,6 +73,17 @@ fn entry(searcher: &Searcher<'_>, query: &Query, (found, mode): (&FoundMatch, &s
     entry.insert("resource".to_owned(), resource);
     entry.insert("search".to_owned(), json!({ "mode": mode }));
     Value::Object(entry)
+}
+
+/// Adds the warning that the result may be incomplete (LOSS-1).
+pub(super) fn warn_of_reindexing(bundle: &mut Value) {
+    let text = "the search index is being completed after an upgrade; some matches may be missing";
+    let outcome = message(text, "incomplete", IssueSeverity::Warning);
+    let entry = json!({ "resource": outcome, "search": { "mode": "outcome" } });
+    match bundle.get_mut("entry").and_then(Value::as_array_mut) {
+        Some(entries) => entries.push(entry),
+        None => bundle["entry"] = json!([entry]),
+    }
 }
 
 /// What a lenient search left out.

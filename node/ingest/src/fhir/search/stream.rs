@@ -95,6 +95,8 @@ impl Stream {
                         Proof::Undated(version)
                     }
                     (Some(StoredAs::Version(version)), _) => Proof::Version(version),
+                    // A recorded observation always has a date, and so no version is proof.
+                    (Some(StoredAs::Recorded(_)), Proof::Undated(_)) => Proof::Undated(u64::MAX),
                     (Some(StoredAs::Recorded(_)), _) => Proof::StoredThen,
                     (None, proof) => proof,
                 };

@@ -234,7 +234,9 @@ impl Library<'_> {
         let mut values = Vec::new();
         for of in &target.types {
             let Some(found) = self.few(of, &target.condition).await? else { return Ok(None) };
-            values.extend(found.iter().map(|one| super::reference_to(&one.key())));
+            for one in &found {
+                values.extend(self.references_to(one).await?);
+            }
         }
         let criterion = Criterion {
             parameter: target.reference,
@@ -268,7 +270,7 @@ impl Library<'_> {
                 for value in one.indexed.of(target.reference.code) {
                     let SearchValue::Reference(to) = value else { continue };
                     if to.resource_type == resource_type && to.url.is_empty() {
-                        found.extend(self.named(resource_type, &to.id).await?);
+                        found.extend(self.referred_to(resource_type, &to.id).await?);
                     }
                 }
             }

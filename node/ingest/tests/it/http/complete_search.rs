@@ -1,13 +1,16 @@
 //! A search finds every match, whatever the index can serve (LOSS-1).
 
+use std::path::Path;
 use std::sync::Arc;
 
 use actors_runtime::RuntimeConfig;
 use actors_store::{CommitRequest, KeyRange, MemoryStore, Mutation, Store, keys};
-use node_env::fake::ManualClock;
+use node_env::fake::{FakeDisk, ManualClock, SeededRng};
+use node_env::{Disk, Rng};
 use node_ingest::gateway::Caller;
 use node_ingest::hl7;
 use node_ingest::limits::IngestLimits;
+use node_store_sealed::{FileRoot, KeyringIn, SealedStore, SealingEnvironment};
 use serde_json::{Value, json};
 
 use super::world::{NOW_MICROS, Node, patient, vital};
@@ -21,11 +24,20 @@ async fn store(node: &Node, resource: &Value) {
 /// Each query returns this number of entries, matches and included resources together.
 async fn assert_entries(node: &Node, cases: &[(&str, usize)]) {
     for (query, count) in cases {
-        // While the index is completed the response is "try again".
-        let found =
-            node.until(&format!("/fhir/{query}"), |answer| answer.status.is_success()).await;
+        let found = node.get(&format!("/fhir/{query}")).await.expect(200);
         assert_eq!(found.list("/entry").len(), *count, "{query}");
     }
+}
+
+/// An encrypted store, as in production: it does not return ids in their order.
+async fn encrypted(inner: MemoryStore) -> Arc<dyn Store> {
+    let disk: Arc<dyn Disk> = Arc::new(FakeDisk::new(1));
+    disk.create_dir(Path::new("/d")).unwrap();
+    let rng: Arc<dyn Rng> = Arc::new(SeededRng::new(7));
+    let root = Arc::new(FileRoot::new(Arc::clone(&disk), Arc::clone(&rng), "/d/root.key"));
+    let keyring = KeyringIn::Folder { disk, folder: "/d".into() };
+    let environment = SealingEnvironment { rng, root, keyring };
+    Arc::new(SealedStore::open(Arc::new(inner), environment).await.unwrap())
 }
 
 fn many(item: impl Fn(usize) -> Value) -> Vec<Value> {
@@ -35,7 +47,7 @@ fn many(item: impl Fn(usize) -> Value) -> Vec<Value> {
 #[tokio::test]
 async fn large_resources_are_found_by_every_value_also_after_an_upgrade_loss_1() {
     let clock = Arc::new(ManualClock::new(NOW_MICROS));
-    let memory = Arc::new(MemoryStore::new(clock.clone()));
+    let memory = encrypted(MemoryStore::new(clock.clone())).await;
     let config = RuntimeConfig { shards: 4, ..RuntimeConfig::default() };
     let node = Node::over(memory.clone(), clock, config, IngestLimits::default()).await;
     let mut person = patient("p1");
@@ -51,7 +63,14 @@ async fn large_resources_are_found_by_every_value_also_after_an_upgrade_loss_1()
     for resource in &resources {
         store(&node, resource).await;
     }
+    for number in 0..12 {
+        let basic = json!({ "resourceType": "Basic", "id": format!("b{number}"),
+            "code": { "text": "note" }, "subject": { "reference": "Patient/p1" },
+            "author": { "reference": "https://other.example/Organization/1" } });
+        store(&node, &basic).await;
+    }
     let cases = [
+        ("Basic?author=https://other.example/Organization/1", 12),
         ("CodeSystem?url=urn:test:c", 1),
         ("CodeSystem?status=active", 1),
         ("CodeSystem?code=k0,k2099", 1),
@@ -141,6 +160,35 @@ async fn patients_are_found_by_former_names_and_by_what_hl7_says_loss_1() {
         ("Patient?birthdate=1958", 1),
         ("Patient?address=mill", 1),
         ("Patient?death-date=2026-11", 1),
+    ];
+    assert_entries(&node, &cases).await;
+}
+
+async fn send(node: &Node, control: u32, kind: &str, segments: &str) {
+    let message = format!(
+        "MSH|^~\\&|APP|NORTH|MED|NORTH|20261122090000||{kind}|{control}|P|2.5.1\r{segments}\r"
+    );
+    let caller = Caller::unproven("mllp:test", "TREAT");
+    let received = hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+    assert_eq!(received.disposition, hl7::Disposition::Accepted);
+}
+
+#[tokio::test]
+async fn results_are_found_once_and_through_the_survivor_of_a_merge_loss_1() {
+    let node = Node::new().await;
+    let person = |number: &str| format!("PID|1||{number}^^^NORTH^MR||Finch^Ann||19610504|F");
+    let result = "OBR|1||F1|X^Panel^L|||20261122080000\r\
+        OBX|1|NM|2823-3^Potassium^LN||4.1|mmol/L|||||F|||20261122080000";
+    send(&node, 1, "ORU^R01", &format!("{}\r{result}", person("M1"))).await;
+    assert_entries(&node, &[("Observation?_sort=date", 1), ("Observation?_sort=-date", 1)]).await;
+    send(&node, 2, "ADT^A28", &person("M2")).await;
+    send(&node, 3, "ADT^A40", &format!("{}\rMRG|M1^^^NORTH^MR", person("M2"))).await;
+    let chain = "/fhir/Observation?patient.identifier=M2";
+    // The retired record learns of the merge through the outbox.
+    node.until(chain, |answer| answer.list("/entry").len() == 1).await;
+    let cases = [
+        ("Patient?_id=NORTH.M2&_has:Observation:patient:code=2823-3", 1),
+        ("Patient?_id=NORTH.M2&_revinclude=Observation:patient", 2),
     ];
     assert_entries(&node, &cases).await;
 }
