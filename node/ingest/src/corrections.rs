@@ -7,6 +7,7 @@
 //! | module | job |
 //! |---|---|
 //! | `record` | reads a record with the source message of each resource version |
+//! | `repeats` | finds what messages stated without changing the record |
 //! | `selection` | finds the items that belong to the selected ones |
 //! | `transfer` | rewrites items and encounters for another record |
 //! | `moving`, `split`, `split_person`, `revert` | plan the changes to each record |
@@ -22,6 +23,7 @@ mod lookup;
 mod moving;
 pub(crate) mod overlays;
 mod record;
+mod repeats;
 mod revert;
 mod selection;
 mod split;

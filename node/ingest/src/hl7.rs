@@ -17,6 +17,7 @@ mod plan;
 mod query;
 mod read;
 mod rehearse;
+mod removed_results;
 mod replay;
 mod unread_segments;
 pub(crate) mod written;
@@ -36,6 +37,7 @@ use crate::quarantine::{self, RefusedInput};
 
 pub(crate) use answer::refusal;
 pub(crate) use archived::archived_person;
+pub(crate) use as_fhir::stated_items;
 pub use as_fhir::{complete_all, complete_stays};
 pub use batch::{FrameReply, receive_file, receive_frame};
 pub(crate) use failure::MessageFailure;

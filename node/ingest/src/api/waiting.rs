@@ -8,11 +8,12 @@ use actors_patient::Patient;
 use actors_patient::command::{Command, Read, Reply};
 use axum::extract::{Path, State};
 use axum::response::Response;
+use bytes::Bytes;
 use schema_api::quarantine::QuarantineList;
 use schema_types::patient::Identifier;
 use serde_json::Value;
 
-use super::access::unexpected;
+use super::access::{next_page, open_page, unexpected};
 use super::lookup;
 use super::quarantine::shown;
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
@@ -20,6 +21,7 @@ use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 use crate::limits::{PAGE_ITEMS_MAX, WAITING_LOOKED_AT_MAX};
+use crate::pages::foreign;
 use crate::quarantine;
 
 /// The handler.
@@ -41,14 +43,17 @@ async fn waiting(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Quaranti
     let numbers = state.demographics.identifiers.iter().filter(|number| number.is_of_person());
     let whom = PatientNames { key: patient.key(), numbers: numbers.collect() };
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
-    let mut after = asked.number("after")?;
+    let place = open_page(app, asked).await?;
+    let place = place.map(|place| <[u8; 8]>::try_from(place).map_err(|_| foreign()));
+    let mut after = place.transpose()?.map(u64::from_be_bytes);
     let (mut items, mut looked_at) = (Vec::new(), 0);
     loop {
         let (records, has_more) = quarantine::list(&snapshot, after, PAGE_ITEMS_MAX).await?;
         for record in &records {
             if record.resolved_at.is_none() && quarantine::is_of(gateway, record) {
                 if looked_at >= WAITING_LOOKED_AT_MAX {
-                    return Ok(QuarantineList { items, next: after.map(|id| id.to_string()) });
+                    let next = after.map(|id| Bytes::copy_from_slice(&id.to_be_bytes()));
+                    return Ok(QuarantineList { items, next: next_page(app, asked, next).await? });
                 }
                 looked_at += 1;
                 if whom.is_in(&quarantine::raw(&snapshot, record).await?) {

@@ -107,7 +107,8 @@ impl Corrector<'_> {
             Operation::Retract { selection } => (selection, None),
             Operation::Split { messages, person, target } => {
                 let messages = self.split_messages(messages, *person).await?;
-                return split::plan(gateway, (patient, &messages), (id, target.as_ref())).await;
+                let asking = (gateway, self.caller);
+                return split::plan(asking, (patient, &messages), (id, target.as_ref())).await;
             }
             Operation::Revert => return revert::plan(gateway, patient, id).await,
         };

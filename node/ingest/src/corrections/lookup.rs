@@ -11,8 +11,8 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::patient::PatientState;
 
-/// Rejects a new item in place of one that a correction has moved away from a record. Under a new
-/// id, the patient could not recognise it as a resend (PAT-15).
+/// Rejects a message about an item that a correction has removed from a record. The patient could
+/// not recognise a resend under a new id, or an addition to the item (PAT-15).
 ///
 /// # Errors
 /// `MED-PAT-009`, or the store cannot be read.

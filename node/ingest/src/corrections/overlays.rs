@@ -8,6 +8,7 @@ use actors_patient::corrections::is_split_off;
 use actors_patient::evolve::evolve;
 use actors_patient::matching::{Intent, contradiction_for, person_of};
 use actors_runtime::load::JournalRow;
+use schema_types::audit::AuditDraft;
 use schema_types::ids::{EntityId, MessageDigest, SourceId};
 use schema_types::patient::{
     Demographics, DemographicsPatch, FieldUpdate, Identifier, PatientState, Registration,
@@ -15,6 +16,7 @@ use schema_types::patient::{
 use schema_types::time::Timestamp;
 
 use super::record::scan;
+use super::repeats::accepted_messages;
 use crate::error::ApiError;
 use crate::foreign::archived_table_people;
 use crate::gateway::Gateway;
@@ -53,6 +55,8 @@ impl Person {
 #[derive(Clone)]
 struct Statement {
     message: Message,
+    /// Its position in the journal.
+    sequence: u64,
     patch: Option<DemographicsPatch>,
     /// Whether the record took its name or birth date.
     is_applied: bool,
@@ -81,11 +85,18 @@ pub(crate) async fn people(gateway: &Gateway, patient: &EntityId) -> Result<Vec<
     if assign(&statements, &knowledge.authorities).0.len() < 2 {
         return Ok(Vec::new());
     }
+    for (digest, audit) in accepted_messages(gateway, patient).await? {
+        if !seen.contains(&digest) && !is_split_off(&corrections, &digest) {
+            statements.push(repeat(digest, audit));
+        }
+    }
+    statements.sort_by_key(|statement| statement.sequence);
     for statement in &mut statements {
         if let Some(archived) = archived_person(gateway, statement.message.digest).await? {
             (statement.patch, statement.is_merge) = (Some(archived.patch), archived.is_merge);
         }
     }
+    statements.retain(|one| one.patch.is_some() || seen.contains(&one.message.digest));
     let (mut people, assigned) = assign(&statements, &knowledge.authorities);
     if people.len() < 2 {
         return Ok(Vec::new());
@@ -136,7 +147,16 @@ fn statement(row: &JournalRow<Event>, digest: MessageDigest) -> Statement {
     });
     let (source, received_at) = (row.record.source.clone(), row.record.recorded_at);
     let message = Message { digest, source, received_at, is_inferred: false };
-    Statement { message, patch, is_applied, is_merge: false, intent: Intent::Update }
+    let sequence = row.record.sequence;
+    Statement { message, sequence, patch, is_applied, is_merge: false, intent: Intent::Update }
+}
+
+/// The statement of a message that changed nothing, and so is not in the journal.
+fn repeat(digest: MessageDigest, audit: AuditDraft) -> Statement {
+    let AuditDraft { source, at: received_at, sequence, .. } = audit;
+    let message = Message { digest, source, received_at, is_inferred: false };
+    let intent = Intent::Update;
+    Statement { message, sequence, patch: None, is_applied: false, is_merge: false, intent }
 }
 
 /// The people, and for each statement the index of its person.

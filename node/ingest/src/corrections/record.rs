@@ -71,6 +71,8 @@ impl Item {
 /// The origin of a resource version.
 pub(super) struct Version {
     pub(super) number: u64,
+    /// Its position in the journal.
+    pub(super) sequence: u64,
     pub(super) at: Timestamp,
     pub(super) source: SourceId,
     pub(super) message: Option<MessageDigest>,
@@ -187,15 +189,16 @@ fn collect_versions(
     for (event, sequence) in row.events.iter().zip(row.record.sequence..) {
         let source = row.record.source.clone();
         if let Event::ResourceStored { meta } = event {
-            let version = Version { number: meta.version, at, source, message, is_restored };
+            let number = meta.version;
+            let version = Version { number, sequence, at, source, message, is_restored };
             versions.entry(meta.key.clone()).or_default().push(version);
         } else if let Event::ObservationRecorded { observation, as_resource: true, .. } = event {
             // A device's values arrive in notices, whose journal rows name no message.
             let message = observation.provenance.message;
             let key = key("Observation", observation.id.as_str());
             if selected.contains(&message) || versions.contains_key(&key) {
-                let message = Some(message);
-                let version = Version { number: sequence, at, source, message, is_restored: false };
+                let (number, message) = (sequence, Some(message));
+                let version = Version { number, sequence, at, source, message, is_restored: false };
                 versions.entry(key).or_default().push(version);
             }
         }

@@ -18,10 +18,10 @@ use super::moving::check_target;
 use super::record::{Record, Version};
 use super::split_person::{self, Statement};
 use super::transfer::Transfer;
-use super::{check_size, refused};
+use super::{check_size, refused, repeats};
 use crate::error::ApiError;
 use crate::fhir::exchange::derived_id;
-use crate::gateway::Gateway;
+use crate::gateway::{Caller, Gateway};
 
 /// The id under which a split files a copy of a resource in the target record.
 pub(crate) fn split_id(id: &str, target: &EntityId) -> String {
@@ -35,7 +35,7 @@ struct Division<'a> {
     earlier: &'a [Correction],
     /// The demographics and encounters that the remaining messages amount to.
     remaining: PatientState,
-    /// The selected messages that the journal has, in order, with their demographics.
+    /// The selected messages that the record has, with their demographics.
     statements: Vec<Statement>,
     /// Whether a selected message precedes a split into this record.
     is_entangled: bool,
@@ -71,6 +71,16 @@ impl Division<'_> {
         }
     }
 
+    /// Adds the selected messages that were accepted without an event.
+    fn add_repeats(&mut self, accepted: impl Iterator<Item = MessageDigest>) {
+        let found: BTreeSet<_> = self.statements.iter().map(|one| one.message).collect();
+        for message in accepted.filter(|one| self.selected.contains(one) && !found.contains(one)) {
+            if !is_split_off(self.earlier, &message) {
+                self.statements.push(Statement { message, events: Vec::new() });
+            }
+        }
+    }
+
     fn check(&self) -> Result<(), ApiError> {
         let found: BTreeSet<_> = self.statements.iter().map(|one| one.message).collect();
         if let Some(missing) = self.selected.difference(&found).next() {
@@ -86,7 +96,7 @@ impl Division<'_> {
 
 /// Plans the split. Without `target`, the messages go to a new record.
 pub(super) async fn plan(
-    gateway: &Gateway,
+    (gateway, caller): (&Gateway, &Caller),
     (patient, selected): (&EntityId, &BTreeSet<MessageDigest>),
     (id, target): (&str, Option<&EntityId>),
 ) -> Result<Plan, ApiError> {
@@ -98,11 +108,15 @@ pub(super) async fn plan(
         statements: Vec::new(),
         is_entangled: false,
     };
-    let source = Record::read(gateway, (patient, selected), &mut |row| division.read(row)).await?;
+    let mut source =
+        Record::read(gateway, (patient, selected), &mut |row| division.read(row)).await?;
     if source.state.corrections != earlier {
         return Err(actors_runtime::SubmitError::Precondition.into());
     }
+    let accepted = repeats::accepted_messages(gateway, patient).await?;
+    division.add_repeats(accepted.iter().map(|(message, _)| *message));
     division.check()?;
+    repeats::add_versions((gateway, caller), &mut source, &accepted).await?;
     let Division { mut remaining, statements, .. } = division;
     let mut person = split_person::Person::read(gateway, statements).await?;
     person.separate_from(&mut remaining.demographics);

@@ -13,6 +13,7 @@
 //! | `item_identity`, `item_codes`, `item_lookup` | which stored item a segment is about |
 //! | `stated` | when a sender stated what a resource says |
 //! | `made` | the resources of one step, until they are written |
+//! | `restated` | which stored items an archived message states |
 //! | `older` | the stays that earlier versions took in |
 
 mod datatypes;
@@ -30,6 +31,7 @@ mod person;
 mod places;
 mod referenced;
 mod report;
+mod restated;
 mod results;
 mod stated;
 mod stay;
@@ -70,6 +72,7 @@ use crate::rehearsal::Rehearser;
 
 pub(super) use made::MadeResource;
 pub use older::{complete_all, complete_stays};
+pub(crate) use restated::stated_items;
 
 /// By what a resource is found again in later messages, within its type and patient.
 type ResourceName = String;

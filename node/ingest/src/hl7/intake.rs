@@ -30,7 +30,7 @@ use super::failure::MessageFailure;
 use super::limits::{SOURCE_BYTES_MAX, TWINS_MAX};
 use super::plan::{MessagePlan, PlannedCommand, Planner};
 use super::read::ReadableMessage;
-use super::{CONTENT_TYPE, bounded_source};
+use super::{CONTENT_TYPE, bounded_source, removed_results};
 use crate::device_feed;
 use crate::gateway::{Caller, Gateway, Origin};
 use crate::identity::{PatientResolver, authority_row, source_rows, suspect_rows};
@@ -156,6 +156,7 @@ impl Intake<'_> {
         }
         let received_at = self.gateway.runtime.now();
         let (mut is_name_taken, mut may_defer_identity) = (false, true);
+        let mut has_removed_items = false;
         for _ in 0..TWINS_MAX {
             let (mark, suffix) = match self.look(is_name_taken).await? {
                 EarlierMessage::Same(record) => return Box::pin(self.repeated(record)).await,
@@ -166,6 +167,9 @@ impl Intake<'_> {
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             odd.warnings = message.warnings().iter().cloned().chain(found).collect();
             let mut plan = self.plan(payload, may_defer_identity).await?;
+            if has_removed_items {
+                Box::pin(removed_results::leave_out(self.gateway, &mut plan)).await?;
+            }
             match self.add_resources(&mut plan, (zone, received_at)).await {
                 Err(SubmitError::Precondition) => continue,
                 result => result?,
@@ -185,6 +189,11 @@ impl Intake<'_> {
                     if rejection.code == ErrorCode::PatientMismatch && may_defer_identity =>
                 {
                     may_defer_identity = false;
+                }
+                Err(SubmitError::Rejected(rejection))
+                    if rejection.code == ErrorCode::CorrectionRefused && !has_removed_items =>
+                {
+                    has_removed_items = true;
                 }
                 result => return Ok(result?),
             }

@@ -61,7 +61,7 @@ fn every_page_shows_what_the_node_knows() {
     assert!(exchange(&node, "POST /console/do/correct", "", &form).contains("Removed (1)"));
     assert!(page(&node, "corrections?overlays=1").contains("No corrections"));
     exchange(&node, "POST /console/do/correct", "", &format!("{form}&confirmed=yes"));
-    assert!(page(&node, "corrections").contains("Retract, 1 item"));
+    assert!(page(&node, "corrections").contains("Retract, 1\u{a0}item"));
     for path in ["", "alerts", "population", "sources", "nodes", "shards", "audit"] {
         page(&node, path);
     }

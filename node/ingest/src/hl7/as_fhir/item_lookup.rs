@@ -147,9 +147,9 @@ impl Items {
                     // A deleted item leaves its id; one that moved to another patient keeps it.
                     let known = located.known.clone();
                     let at = (resource_type, id.as_str());
+                    check_not_moved(maker.snapshot, &owner, at).await?;
                     let keeper = derived::keeper(maker.gateway, maker.snapshot, at).await?;
                     if keeper.is_some_and(|keeper| keeper != owner) {
-                        check_not_moved(maker.snapshot, &owner, at).await?;
                         continue;
                     }
                     known
@@ -164,6 +164,27 @@ impl Items {
             return Ok(located);
         }
         Err(conflict(item_id::TOO_MANY))
+    }
+
+    /// Rejects a message that continues an item which a correction has removed (PAT-15). Call it
+    /// after a lookup has found nothing.
+    pub(super) async fn check_not_removed(
+        &mut self,
+        maker: &ResourceMaker<'_>,
+        item: &Item<'_>,
+    ) -> Result<(), SubmitError> {
+        for record in self.records.clone() {
+            for name in &item.names {
+                for id in item_id::sequence(&first_id(&record, item.resource_type, name)) {
+                    let at = (item.resource_type, id.as_str());
+                    let Some(entry) = self.entry(maker, &record, at).await? else { break };
+                    if entry.body.is_none() {
+                        check_not_moved(maker.snapshot, &record, at).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     fn note(&mut self, item: &Item<'_>, id: &str) {

@@ -221,6 +221,11 @@ impl Drafts {
         }
     }
 
+    /// The drafts of resources that are already stored, whether they change or not.
+    pub(super) fn stored(&self) -> impl Iterator<Item = &Draft> {
+        self.drafts.iter().filter(|draft| draft.before.is_some())
+    }
+
     pub(super) fn push(&mut self, draft: Option<Draft>) {
         self.drafts.extend(draft);
     }
@@ -252,8 +257,12 @@ impl Drafts {
             Lookup::Found(found) => found,
             // These segments come with an admission or with results, which must not wait.
             Lookup::New | Lookup::Ambiguous => match self.items.create(maker, &item).await {
-                Err(SubmitError::Rejected(moved)) if moved.code == ErrorCode::CorrectionRefused => {
-                    let reason = "a correction has moved this item to another patient";
+                // New results of a misfiled report are misfiled too, so that rejection stands.
+                Err(SubmitError::Rejected(moved))
+                    if moved.code == ErrorCode::CorrectionRefused
+                        && resource_type != "DiagnosticReport" =>
+                {
+                    let reason = "a correction has removed this item from the record as misfiled";
                     maker.leave([Hl7Error::data_type(position, reason)]);
                     return Ok(None);
                 }

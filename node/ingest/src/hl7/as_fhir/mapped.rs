@@ -237,6 +237,9 @@ impl ResourceMaker<'_> {
             }
         }
         if resource.is_change {
+            if is_essential {
+                items.check_not_removed(self, &item_of(&resource).0).await?;
+            }
             return Ok(None);
         }
         let located = if resource.names.is_empty() {
@@ -300,6 +303,11 @@ impl ResourceMaker<'_> {
         let item = Item { resource_type, names, body: &body, aliases: &[], action };
         Ok(match items.find(self, &item, Reach { suffix: None, searches: true }).await? {
             Lookup::Found(found) => found.first().map(|one| format!("{resource_type}/{}", one.id)),
+            // An addendum to a misfiled document is misfiled too.
+            Lookup::New if resource_type == "DocumentReference" => {
+                items.check_not_removed(self, &item).await?;
+                None
+            }
             Lookup::New | Lookup::Ambiguous => None,
         })
     }

@@ -131,10 +131,7 @@ async fn a_resend_does_not_bring_an_item_back_pat_15() {
     node.post("/api/v1/corrections/retract", &request).await.expect(200);
 
     assert_eq!(send(&node, &report("3", HOLM)).await, Disposition::Duplicate);
-    let Disposition::Quarantined { code, .. } = send(&node, &report("4", HOLM)).await else {
-        panic!("the resend was not quarantined");
-    };
-    assert_eq!(code, ErrorCode::CorrectionRefused);
+    assert_rejected(&node, &report("4", HOLM)).await;
     node.post("/fhir/Observation", &pulse).await.refused(409, REFUSED);
     node.put(&format!("/fhir/{}", items[1]), &posted.json).await.refused(409, REFUSED);
     assert_eq!(counts(&node, "101").await, [0; 4]);
@@ -143,6 +140,50 @@ async fn a_resend_does_not_bring_an_item_back_pat_15() {
     assert_eq!(counts(&node, "202").await, [1, 2, 1, 1]);
     let result = reference(&found(&node, "Observation", "202").await[0]);
     node.get(&format!("/fhir/{result}")).await.expect(200);
+}
+
+async fn assert_rejected(node: &Node, message: &str) {
+    let Disposition::Quarantined { code, .. } = send(node, message).await else {
+        panic!("not quarantined: {message}");
+    };
+    assert_eq!(code, ErrorCode::CorrectionRefused);
+}
+
+#[tokio::test]
+async fn additions_to_a_removed_report_or_document_are_quarantined_pat_15() {
+    let note = |event: &str, number: &str, parent: &str| {
+        let heading = format!("TXA|1|DS|TX|20261122225000||||||||{number}|{parent}||||AU");
+        message(event, number, &[HOLM, &heading, "OBX|1|TX|DS^Summary||Lymphoma||||||F"])
+    };
+    let add_on = report("4", HOLM).replace("2823-3", "2951-2").replace("8251-1", "8262-8");
+    for operation in ["move", "retract"] {
+        let (node, item) = misfiled().await;
+        accept(&node, &note("MDM^T02", "D1", "")).await;
+        let document = reference(&found(&node, "DocumentReference", "101").await[0]);
+        let mut request = json!({ "patient": "101", "items": [item, document], "reason": "x" });
+        if operation == "move" {
+            request["target"] = json!("202");
+        }
+        node.post(&format!("/api/v1/corrections/{operation}"), &request).await.expect(200);
+        assert_rejected(&node, &add_on).await;
+        assert_rejected(&node, &note("MDM^T10", "D2", "D1")).await;
+        assert_rejected(&node, &note("MDM^T06", "D3", "D1")).await;
+        assert_eq!(counts(&node, "101").await, [0; 4]);
+        assert!(found(&node, "DocumentReference", "101").await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_retracted_value_does_not_block_the_rest_of_its_panel_pat_15() {
+    let (node, item) = misfiled().await;
+    let results = node.get(&format!("/fhir/{item}")).await.list("/result").to_vec();
+    let request = json!({ "patient": "101", "items": [results[1]["reference"]], "reason": "x" });
+    node.post("/api/v1/corrections/retract", &request).await.expect(200);
+    send(&node, &report("4", HOLM).replace("7.1", "4.1").replace("|F\r", "|C\r")).await;
+    assert_eq!(counts(&node, "101").await, [1, 1, 1, 0]);
+    assert_eq!(found(&node, "Observation", "101").await[0]["valueQuantity"]["value"], 4.1);
+    assert_eq!(node.get(&format!("/fhir/{item}")).await.list("/result"), &results[..1]);
+    assert_eq!(node.get("/api/v1/quarantine").await.list("/items").len(), 1);
 }
 
 #[tokio::test]

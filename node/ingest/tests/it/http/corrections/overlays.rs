@@ -121,6 +121,19 @@ async fn a_joined_record_is_listed_and_split_by_message_id_1() {
 }
 
 #[tokio::test]
+async fn both_people_keep_an_allergy_that_both_have() {
+    let node = joined().await;
+    accept(&node, &message("ADT^A31", "4", &[VIDAL, "AL1|1|DA|^Penicillin"])).await;
+    let listed = node.get("/api/v1/overlays").await.expect(200);
+    assert_eq!(listed.at("/overlays/0/people/1/messages_total"), 4);
+    let made = node.post(SPLIT, &split("101", 2)).await.expect(200);
+    assert_eq!(allergens(&node, "101").await, ["Penicillin"]);
+    assert_eq!(allergens(&node, "202").await, ["Latex", "Penicillin"]);
+    revert(&node, &made).await.expect(200);
+    assert_eq!(allergens(&node, "101").await, ["Latex", "Penicillin"]);
+}
+
+#[tokio::test]
 async fn a_split_can_be_tried_and_reverted() {
     let node = joined().await;
     let mut dry_run = split("101", 2);
