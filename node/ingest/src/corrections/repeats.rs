@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use actors_runtime::{SubmitError, trail};
+use futures::FutureExt as _;
 use schema_types::audit::{AuditDraft, AuditOutcome};
 use schema_types::ids::{EntityId, MessageDigest};
 
@@ -45,7 +46,7 @@ pub(super) async fn add_versions(
 ) -> Result<(), SubmitError> {
     for (digest, audit) in accepted {
         let (message, sequence) = (Some(*digest), audit.sequence);
-        for key in Box::pin(stated_items((gateway, caller), &record.entity, *digest)).await? {
+        for key in stated_items((gateway, caller), &record.entity, *digest).boxed().await? {
             let Some(versions) = record.versions.get_mut(&key) else { continue };
             let position = versions.partition_point(|one| one.sequence <= sequence);
             let Some(number) = versions[..position].last().map(|one| one.number) else { continue };
