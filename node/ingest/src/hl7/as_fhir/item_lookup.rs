@@ -131,12 +131,13 @@ impl Items {
     /// Gives a new item the first free id of its first name.
     ///
     /// # Errors
-    /// `MED-PAT-010` when there is none.
+    /// `MED-PAT-010` when there is none; `MED-PAT-009` when a correction has removed the item.
     pub(super) async fn create(
         &mut self,
         maker: &ResourceMaker<'_>,
         item: &Item<'_>,
     ) -> Result<Located, SubmitError> {
+        self.check_not_removed(maker, item).await?;
         let (resource_type, owner) = (item.resource_type, self.patient.clone());
         let name = item.names.first().map_or("", String::as_str);
         for id in item_id::sequence(&first_id(&owner, resource_type, name)) {
@@ -147,7 +148,6 @@ impl Items {
                     // A deleted item leaves its id; one that moved to another patient keeps it.
                     let known = located.known.clone();
                     let at = (resource_type, id.as_str());
-                    check_not_moved(maker.snapshot, &owner, at).await?;
                     let keeper = derived::keeper(maker.gateway, maker.snapshot, at).await?;
                     if keeper.is_some_and(|keeper| keeper != owner) {
                         continue;
@@ -166,8 +166,8 @@ impl Items {
         Err(conflict(item_id::TOO_MANY))
     }
 
-    /// Rejects a message that continues an item which a correction has removed (PAT-15). Call it
-    /// after a lookup has found nothing.
+    /// Rejects a message about an item that a correction has removed from the patient's record or a
+    /// merged one (PAT-15). Call it after a lookup has found nothing.
     pub(super) async fn check_not_removed(
         &mut self,
         maker: &ResourceMaker<'_>,

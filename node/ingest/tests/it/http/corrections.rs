@@ -174,6 +174,19 @@ async fn additions_to_a_removed_report_or_document_are_quarantined_pat_15() {
 }
 
 #[tokio::test]
+async fn a_resend_under_the_surviving_number_is_quarantined_pat_15() {
+    let (node, item) = misfiled().await;
+    let survivor = HOLM.replace("101", "303");
+    accept(&node, &message("ADT^A28", "4", &[&survivor])).await;
+    accept(&node, &message("ADT^A40", "5", &[&survivor, "MRG|101^^^NORTH^MR"])).await;
+    let mut request = move_request(&item);
+    request["patient"] = json!("303");
+    node.post("/api/v1/corrections/move", &request).await.expect(200);
+    assert_rejected(&node, &report("6", &survivor)).await;
+    assert_eq!(counts(&node, "303").await, [0; 4]);
+}
+
+#[tokio::test]
 async fn a_retracted_value_does_not_block_the_rest_of_its_panel_pat_15() {
     let (node, item) = misfiled().await;
     let results = node.get(&format!("/fhir/{item}")).await.list("/result").to_vec();
