@@ -55,13 +55,6 @@ fn every_page_shows_what_the_node_knows() {
     assert!(page(&node, "wards").contains("ICU1"));
     assert!(!page(&node, "wall?ward=ICU1").contains("BROOK"), "nobody is named on a wall");
     assert!(page(&node, "find?q=ada").contains("BROOK"));
-    let items = page(&node, "corrections?patient=4711");
-    let item = items.split("name=\"item\" value=\"").nth(1).unwrap().split('"').next().unwrap();
-    let form = format!("to=/console/corrections&kind=retract&patient=4711&reason=x&item={item}");
-    assert!(exchange(&node, "POST /console/do/correct", "", &form).contains("Removed (1)"));
-    assert!(page(&node, "corrections?overlays=1").contains("No corrections"));
-    exchange(&node, "POST /console/do/correct", "", &format!("{form}&confirmed=yes"));
-    assert!(page(&node, "corrections").contains("Retract, 1\u{a0}item"));
     for path in ["", "alerts", "population", "sources", "nodes", "shards", "audit"] {
         page(&node, path);
     }
@@ -82,6 +75,14 @@ fn every_page_shows_what_the_node_knows() {
     let taken = exchange(&node, "POST /console/do/take-alert", "", &form);
     assert!(taken.contains("location: /console/alerts\r") && taken.contains("=done."), "{taken}");
     assert!(page(&node, "alerts").contains("dev:anonymous"), "everybody sees who has it");
+
+    let items = page(&node, "corrections?patient=4711");
+    let item = items.split("name=\"item\" value=\"").nth(1).unwrap().split('"').next().unwrap();
+    let form = format!("to=/console/corrections&kind=retract&patient=4711&reason=x&item={item}");
+    assert!(exchange(&node, "POST /console/do/correct", "", &form).contains("Removed (1)"));
+    assert!(page(&node, "corrections?overlays=1").contains("No corrections"));
+    exchange(&node, "POST /console/do/correct", "", &format!("{form}&confirmed=yes"));
+    assert!(page(&node, "corrections").contains("Retract, 1\u{a0}item"));
 }
 
 #[test]

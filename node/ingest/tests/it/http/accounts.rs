@@ -169,7 +169,9 @@ async fn what_somebody_may_look_at_is_told_by_purpose() {
     let desks = treat["desks"].as_array().unwrap();
     assert!(desks.contains(&json!("alerts")) && !desks.contains(&json!("cluster")), "{treat}");
     let waits = site.ask(&ada, ("GET", "waiting"), &json!({})).await.expect(200);
-    assert_eq!(waits.json, json!({ "alerts": 0, "quarantined": null, "emergencies": null }));
+    let expected =
+        json!({ "alerts": 0, "quarantined": null, "emergencies": null, "stalled_feeds": [] });
+    assert_eq!(waits.json, expected);
     let of_vera = site.ask(&vera, ("GET", "me/purposes"), &json!({})).await.expect(200);
     assert!(of_vera.text.contains("accounts") && !of_vera.text.contains("alerts"));
 }
