@@ -11,9 +11,10 @@ mod identifier;
 use std::cmp::Reverse;
 
 use demographics::{Differences, Support};
+use identifier::{Link, record_numbers_differ};
+
 pub use demographics::{Traits, contradiction, overrides_record_number};
 pub use identifier::{IdentifierKind, PatientIdentifier};
-use identifier::{Link, record_numbers_differ};
 
 /// What an input may do to the demographics of its patient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

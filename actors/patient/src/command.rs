@@ -18,8 +18,6 @@ use schema_types::score::{Parameter, Score, ScoreModel, ScoreResult};
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::matching::Intent;
-
 pub use actors_core::resource::{ResourceFacts, StoredVersion, WriteMode, WriteOutcome};
 pub use actors_core::stay::FoldedStay;
 pub use schema_types::clinical::VisitName;
@@ -151,20 +149,6 @@ pub struct AdtReport {
     /// What was measured on admission and comes in the same message.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub observations: Vec<Observation>,
-}
-
-impl AdtReport {
-    /// What a report with this `operation` may do to the demographics. Admissions, transfers and
-    /// other movements may not change whom the record describes; the update events may correct it.
-    #[must_use]
-    pub fn intent_of(operation: &str) -> Intent {
-        const UPDATES: [&str; 11] =
-            ["a08", "a18", "a28", "a30", "a31", "a34", "a36", "a39", "a40", "a46", "a47"];
-        match operation.strip_prefix("adt-") {
-            Some(event) if UPDATES.contains(&event) => Intent::Update,
-            Some(_) | None => Intent::Registration,
-        }
-    }
 }
 
 /// Results of one message about one patient.

@@ -9,6 +9,7 @@ use actors_matching::{Person, blocking_keys};
 use schema_types::patient::{Demographics, DemographicsPatch};
 use schema_types::time::Timestamp;
 
+use crate::command::AdtReport;
 use crate::evolve::apply_patch;
 
 pub use actors_matching::KEYS_VERSION;
@@ -54,6 +55,20 @@ pub fn contradiction_for(
         return Some(Contradiction::RecordNumber);
     }
     identity::contradiction(&record, &input, intent)
+}
+
+impl AdtReport {
+    /// What a report with this `operation` may do to the demographics. Admissions, transfers and
+    /// other movements may not change whom the record describes; the update events may correct it.
+    #[must_use]
+    pub fn intent_of(operation: &str) -> Intent {
+        const UPDATES: [&str; 11] =
+            ["a08", "a18", "a28", "a30", "a31", "a34", "a36", "a39", "a40", "a46", "a47"];
+        match operation.strip_prefix("adt-") {
+            Some(event) if UPDATES.contains(&event) => Intent::Update,
+            Some(_) | None => Intent::Registration,
+        }
+    }
 }
 
 /// The intent of an input towards one record. A registration that was stated before the record's

@@ -100,10 +100,8 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         servers: Vec::new(),
         grace_ms: config.grace_ms,
     };
-    let rpc = match &listeners.rpc {
-        Some(_) => Some(rpc_server(&environment, &config, node.gateway.clone())?),
-        None => None,
-    };
+    let server = |_| rpc_server(&environment, &config, node.gateway.clone());
+    let rpc = listeners.rpc.as_ref().map(server).transpose()?;
     let (counters, of_rpc) = (Arc::<Counters>::default(), rpc.as_ref().map(RpcServer::metrics));
     let of_brokers = node.read_brokers(&environment, &config);
     let feed = config.audit_feed.clone().map(|feed| {

@@ -1,5 +1,5 @@
-//! Compares the demographics of an input with those of a record that its identifier leads to. Unlike
-//! [`crate::compare`] it looks for contradictions, not for a probability.
+//! Compares the demographics of an input with those of a record that its identifier leads to.
+//! Unlike [`crate::compare`] it looks for contradictions, not for a probability.
 
 use schema_types::patient::{AdministrativeSex, PersonName};
 

@@ -81,8 +81,8 @@ pub struct PatientIdentifier {
 }
 
 impl PatientIdentifier {
-    /// `authority` is one name for all aliases of the assigning authority. For an identifier without
-    /// one it is the facility that sent it, or empty.
+    /// `authority` is one name for all aliases of the assigning authority. For an identifier
+    /// without one it is the facility that sent it, or empty.
     #[must_use]
     pub fn new(identifier: &Identifier, authority: String) -> Self {
         let kind = IdentifierKind::of(identifier);

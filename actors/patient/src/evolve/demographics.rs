@@ -39,7 +39,8 @@ pub(crate) fn apply_patch(
         }
     }
     let is_current = stated_at >= demographics.name.stated_at;
-    let renames = matches!(&patch.name, FieldUpdate::Set(name) if demographics.name.value.as_ref() != Some(name));
+    let current = demographics.name.value.as_ref();
+    let renames = matches!(&patch.name, FieldUpdate::Set(name) if current != Some(name));
     let (details, stated) = (&mut demographics.details, &patch.details);
     if is_current && (renames || stated.is_unidentified.is_some()) {
         details.is_unidentified = stated.is_unidentified.filter(|is_alias| *is_alias);

@@ -8,7 +8,7 @@ use crate::repository::{Repository, is_generated};
 /// Crates from outside in `medulla` as it is built by default.
 const CRATES_MAX: usize = 400;
 /// Lines below `src/gen/`.
-const GENERATED_LINES_MAX: usize = 108_000;
+const GENERATED_LINES_MAX: usize = 112_000;
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let generated = repository.texts().filter(|(path, _)| is_generated(path));

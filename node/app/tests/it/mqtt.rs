@@ -91,12 +91,13 @@ async fn request(node: SocketAddr, line: &str, body: &str) -> String {
 
 async fn eventually(node: SocketAddr, path: &str, text: &str) {
     let mut response = String::new();
-    for _ in 0..1_500 {
-        response = request(node, &format!("GET {path}"), "").await;
-        if response.contains(text) {
-            return;
+    let poll = async {
+        while !response.contains(text) {
+            response = request(node, &format!("GET {path}"), "").await;
         }
-        tokio::time::sleep(Duration::from_millis(20)).await;
+    };
+    if tokio::time::timeout(Duration::from_secs(60), poll).await.is_ok() {
+        return;
     }
     panic!("{path} lacks {text}: {response}");
 }

@@ -4,17 +4,15 @@
 //!
 //! | module | what it maps |
 //! |---|---|
-//! | `tables`, `datatypes`, `directory`, `referenced` | codes, data types, and who or what is referred to |
-//! | `findings`, `people`, `report` | DG1, AL1, IAM; NK1, IN1; OBR |
-//! | `results` | the reports of a message, and what they tell of orders and specimens |
-//! | `visit`, `places`, `stay` | PV1, PV2 and ROL with the movements of the stay |
-//! | `person` | PID, where FHIR wrote a Patient |
-//! | `mapped`, `listed` | what `schema-v2map` makes of everything else: of patients, and of none |
-//! | `item_identity`, `item_codes`, `item_lookup` | which stored item a segment is about |
-//! | `stated` | when a sender stated what a resource says |
-//! | `made` | the resources of one step, until they are written |
-//! | `restated` | which stored items an archived message states |
-//! | `older` | the stays that earlier versions took in |
+//! | `tables`, `datatypes`, `directory`, `referenced` | codes, data types, and who or what is
+//! referred to | | `findings`, `people`, `report` | DG1, AL1, IAM; NK1, IN1; OBR | | `results` |
+//! the reports of a message, and what they tell of orders and specimens | | `visit`, `places`,
+//! `stay` | PV1, PV2 and ROL with the movements of the stay | | `person` | PID, where FHIR wrote a
+//! Patient | | `mapped`, `listed` | what `schema-v2map` makes of everything else: of patients, and
+//! of none | | `item_identity`, `item_codes`, `item_lookup` | which stored item a segment is about
+//! | | `stated` | when a sender stated what a resource says | | `made` | the resources of one step,
+//! until they are written | | `restated` | which stored items an archived message states | |
+//! `older` | the stays that earlier versions took in |
 
 mod datatypes;
 mod directory;

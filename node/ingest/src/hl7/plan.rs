@@ -121,7 +121,8 @@ impl Planner<'_> {
         Ok(self.plan)
     }
 
-    /// The record of a person (ID-1). Other records that the identifiers lead to are listed for review.
+    /// The record of a person (ID-1). Other records that the identifiers lead to are listed for
+    /// review.
     async fn find(
         &mut self,
         person: &PatientIdentity,

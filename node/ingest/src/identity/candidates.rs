@@ -135,8 +135,8 @@ impl<'a> CandidateRecords<'a> {
         self.patients[candidate].len() > 1
     }
 
-    /// The record of a candidate that an input is addressed to: the one with its primary identifier,
-    /// so that an unmerge returns the input to the right person.
+    /// The record of a candidate that an input is addressed to: the one with its primary
+    /// identifier, so that an unmerge returns the input to the right person.
     pub(super) fn carrier(&self, candidate: usize, subject: &Subject, primary: usize) -> &Record {
         let records = &self.patients[candidate];
         let carriers = records.iter().filter(|one| one.carries(&subject.identifiers[primary]));

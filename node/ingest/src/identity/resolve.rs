@@ -205,8 +205,8 @@ impl PatientResolver<'_> {
         self.gateway.patient(&qualified_name(&assigner, identifier.value.expose()))
     }
 
-    /// The index rows of patients with the value of an identifier. Account, visit and member numbers
-    /// are indexed as `authority#TYPE`, and are found only by a number of such a type.
+    /// The index rows of patients with the value of an identifier. Account, visit and member
+    /// numbers are indexed as `authority#TYPE`, and are found only by a number of such a type.
     async fn rows(&self, identifier: &Identifier) -> Result<Vec<(String, EntityId)>, SubmitError> {
         let value = identifier.value.expose();
         let mut rows = query::identified(self.snapshot, &self.gateway.tenant, value).await?;

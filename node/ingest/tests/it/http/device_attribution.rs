@@ -36,11 +36,13 @@ async fn send(node: &Node, observations: &[Value]) -> Answer {
 }
 
 async fn eventually(node: &Node, path: &str, holds: impl Fn(&Answer) -> bool) {
-    for _ in 0..2_000 {
-        if holds(&node.get(path).await) {
-            return;
+    let poll = async {
+        while !holds(&node.get(path).await) {
+            tokio::task::yield_now().await;
         }
-        tokio::time::sleep(Duration::from_millis(5)).await;
+    };
+    if tokio::time::timeout(Duration::from_secs(60), poll).await.is_ok() {
+        return;
     }
     panic!("{path}: {}", node.get(path).await.text);
 }

@@ -1,4 +1,4 @@
-//! Placeholders of a bundle are no ids, and resolve in conditions and patches.
+//! Bundle placeholders are no ids, and resolve in conditions and patches.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

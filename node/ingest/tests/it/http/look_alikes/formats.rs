@@ -1,5 +1,5 @@
-//! One fact about one person in each input format. A fact is a number, which becomes the value of an
-//! Observation, the total of a Claim or the description of an ImagingStudy.
+//! One fact about one person in each input format. A fact is a number, which becomes the value of
+//! an Observation, the total of a Claim or the description of an ImagingStudy.
 
 use serde_json::json;
 
