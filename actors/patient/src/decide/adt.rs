@@ -3,7 +3,7 @@
 use actors_core::Notice;
 use schema_types::clinical::{Movement, Observation, ResourceKey};
 use schema_types::ids::EncounterId;
-use schema_types::patient::{PatientNotice, Registration};
+use schema_types::patient::{DemographicsPatch, PatientNotice, Registration};
 use schema_types::privacy::AccessMarks;
 
 use super::draft::Draft;
@@ -33,6 +33,11 @@ pub(super) fn decide_apply_adt(draft: &mut Draft<'_>, report: AdtReport) -> Deci
         match parts::keeper(draft, &encounter, visit).filter(|_| !is_own) {
             None => record_movement(draft, &encounter, movement)?,
             Some((keeper, encounter)) => {
+                if draft.events().is_empty() {
+                    // A notice is named after an event (ONCE-1). This one changes nothing.
+                    let (patch, stated_at) = (DemographicsPatch::default(), report.stated_at);
+                    draft.emit(Event::DemographicsStated { registration, patch, stated_at });
+                }
                 let movement = Box::new(movement);
                 let notice = PatientNotice::Movement { encounter, movement };
                 draft.send(&keeper, Notice::Patient(notice));

@@ -146,3 +146,25 @@ fn lim_1_a_stay_has_a_limit() {
     let refused = world.refused(&patient("p1"), adt("discharge@10", "last"));
     assert_eq!(refused.code, ErrorCode::EntityLimit);
 }
+
+#[test]
+fn once_1_a_movement_for_a_merged_record_comes_with_an_event() {
+    let (mut world, survivor, retired) = (World::new(), patient("a"), patient("b"));
+    world.run(&survivor, crate::support::report(Vec::new()));
+    world.run(&retired, adt("admit@0>A", "m1"));
+    let provenance = crate::support::provenance("MRG");
+    let at = crate::support::minute(1);
+    world.run(
+        &survivor,
+        actors_patient::Command::Merge { retired: retired.clone(), at, provenance },
+    );
+    world.deliver_all();
+    // The second one states nothing new about the person.
+    for (text, id) in [("transfer@2>B", "m2"), ("discharge@3", "m3")] {
+        let outcome = world.run(&survivor, adt(text, id));
+        assert!(!outcome.events.is_empty(), "{text}");
+        world.deliver_all();
+    }
+    let stays = world.state(&retired).encounters;
+    assert!(stays.values().all(|stay| stay.ended_at.is_some()) && stays.len() == 1);
+}
