@@ -153,7 +153,7 @@ fn once_1_a_movement_for_a_merged_record_comes_with_an_event() {
     world.run(&survivor, crate::support::report(Vec::new()));
     world.run(&retired, adt("admit@0>A", "m1"));
     let provenance = crate::support::provenance("MRG");
-    let at = crate::support::minute(1);
+    let at = minute(1);
     world.run(
         &survivor,
         actors_patient::Command::Merge { retired: retired.clone(), at, provenance },
