@@ -91,11 +91,15 @@ async fn the_corpus_is_taken_or_kept() {
         assert!(first["accepted"] > 50, "{folder}");
         assert!(first.keys().all(|row| !row.starts_with("failed")), "{folder}: {first:?}");
         let second = send_all(&world, &all).await;
-        assert_eq!(second.get("accepted"), None, "{folder}: everything is known by now");
+        // The samples reuse record numbers: a conflict can match after later updates and merges.
+        let count = |table: &BTreeMap<String, usize>, row| table.get(row).copied().unwrap_or(0);
+        let conflicts = [&first, &second].map(|table| count(table, "quarantined MED-PAT-008"));
+        let matched = count(&second, "accepted");
+        assert_eq!(matched + conflicts[1], conflicts[0], "{folder}: nothing else is new");
         let quarantined = |table: &BTreeMap<String, usize>| -> usize {
             table.iter().filter(|(row, _)| row.starts_with("quarantined")).map(|(_, n)| n).sum()
         };
-        assert_eq!(quarantined(&first), quarantined(&second), "{folder}");
+        assert_eq!(quarantined(&first), quarantined(&second) + matched, "{folder}");
         let (made, problems) = problems(&world).await;
         println!("{folder}: resources {made:#?}");
         assert!(made.get("Encounter").is_some_and(|count| *count > 10), "{folder}");
