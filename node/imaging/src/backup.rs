@@ -3,11 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use actors_runtime::SubmitError;
+use actors_patient::Patient;
+use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
+use dicom_dictionary_std::tags;
 use futures::stream::{self, StreamExt as _};
+use node_ingest::resources;
+use schema_types::clinical::ResourceKey;
+use schema_types::ids::EntityKind;
 
-use crate::index::{IndexedFile, InstanceRecord, Scan};
+use crate::archive::{ENTERED_IN_ERROR, IMAGING_STUDY};
+use crate::index::{self, IndexedFile, InstanceRecord, Scan};
 use crate::limits::{FILES_COPIED_AT_ONCE_MAX, INSTANCE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectName, Objects, Piece};
 
@@ -20,7 +26,7 @@ pub struct CopiedImages {
     pub bytes: u64,
     /// Instances whose file is missing or corrupt at the source.
     pub missing: u64,
-    /// The same for replaced versions and for rejected or deleted instances.
+    /// The same for replaced versions and for rejected, deleted or retracted instances.
     pub missing_inactive: u64,
 }
 
@@ -57,13 +63,31 @@ pub async fn copy_images(
                         copied.files += 1;
                         copied.bytes += file.record.length;
                     }
-                    (file, false) if file.is_current => copied.missing += 1,
+                    (file, false) if file.is_current && !is_retracted(index, &file).await? => {
+                        copied.missing += 1;
+                    }
                     (_, false) => copied.missing_inactive += 1,
                 }
             }
         }
     }
     Ok(copied)
+}
+
+/// Whether the ImagingStudy of a current file is deleted or entered in error.
+async fn is_retracted(snapshot: &dyn Snapshot, file: &IndexedFile) -> Result<bool, SubmitError> {
+    let (tenant, uid) = (&file.tenant, file.at.study.as_str());
+    let Some((_, study)) = index::study(snapshot, tenant, uid).await? else { return Ok(false) };
+    let owner = resources::owner_in(snapshot, tenant, (IMAGING_STUDY, &study.resource)).await?;
+    let Some(owner) = owner.filter(|owner| owner.kind() == EntityKind::Patient) else {
+        return Ok(false);
+    };
+    // A study that had no instance left keeps that status until its new ones are counted.
+    let is_empty = study.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES) == "0";
+    let key = ResourceKey { resource_type: IMAGING_STUDY.to_owned(), id: study.resource };
+    let loaded = load::load::<Patient>(snapshot, &owner).await?;
+    let meta = loaded.state.resources.get(&key);
+    Ok(meta.is_some_and(|meta| meta.deleted || (meta.status == ENTERED_IN_ERROR && !is_empty)))
 }
 
 /// Returns whether the destination has the file afterwards.

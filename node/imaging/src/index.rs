@@ -5,20 +5,23 @@
 //! |---|---|---|
 //! | `image-study` | study | [`StudyRecord`] |
 //! | `image-series` | study, series | [`SeriesRecord`] |
-//! | `image` | study, series, instance | [`InstanceRecord`] |
+//! | `image` | study, series, instance | [`InstanceRecord`], [`Context`] |
 //! | `image-former` | instance, digest | what another object with the same UID replaced |
-//! | `image-uid` | instance | study and series |
+//! | `image-uid` | instance, study | study and series |
 //! | `image-found` | which attribute, its value, study | nothing |
 //! | `image-day` | day of the study, study | nothing |
-//! | `image-rejected` | study, instance | [`Rejection`] |
+//! | `image-rejected` | study, instance, note | [`Rejection`] |
 //! | `image-barred` | instance, study | the study, if it rejected the instance as misfiled |
 //! | `image-refused` | instance, digest; of no patient | [`RefusedFile`] |
 //! | `image-news` | study | when something came that its record does not count yet |
 
+mod context;
 mod refile;
 mod refusals;
 mod rejections;
 mod scan;
+
+use std::collections::BTreeSet;
 
 use actors_runtime::SubmitError;
 use actors_store::tuple::{TupleReader, TupleWriter};
@@ -35,10 +38,12 @@ use serde::{Deserialize, Serialize};
 use crate::limits::INDEX_ROWS_MAX;
 use crate::objects::{ObjectKey, ObjectName};
 
+pub(crate) use context::Context;
 pub(crate) use refile::refile;
 pub(crate) use refusals::{RefusedFile, refusal_row, refusals};
 pub(crate) use rejections::{
-    Reason, Rejection, barred_row, barring_studies, clear_rejection, rejection_row, rejections,
+    Reason, Rejection, barred_row, barring_studies, clear_rejection, is_hidden, rejection_row,
+    rejections,
 };
 pub(crate) use scan::{IndexedFile, Scan};
 
@@ -134,6 +139,8 @@ pub(crate) struct InstanceRow {
     pub(crate) owner: EntityId,
     pub(crate) at: Address,
     pub(crate) record: InstanceRecord,
+    /// Encoded, because few readers need it; see [`InstanceRow::context`].
+    context: Bytes,
 }
 
 /// The UIDs that lead to an object.
@@ -228,21 +235,13 @@ pub(crate) fn study_rows(
 ) -> Result<Vec<Mutation>, SubmitError> {
     let keys = lookup_keys(owner, uid, record).into_iter();
     let lookups = keys.map(|key| Mutation::set(key, Bytes::new()));
-    Ok(lookups.chain([study_row(owner, uid, record)?]).collect())
+    let row = set(of(index(STUDY, owner.tenant()).text(uid), owner), record)?;
+    Ok(lookups.chain([row]).collect())
 }
 
 /// The range of a study's own row, under whichever patient.
 pub(crate) fn study_range(tenant: &TenantId, uid: &str) -> KeyRange {
     KeyRange::prefix(&index(STUDY, tenant).text(uid).finish())
-}
-
-/// The row of a study whose record changed.
-pub(crate) fn study_row(
-    owner: &EntityId,
-    uid: &str,
-    record: &StudyRecord,
-) -> Result<Mutation, SubmitError> {
-    set(of(index(STUDY, owner.tenant()).text(uid), owner), record)
 }
 
 /// The row of a series.
@@ -258,10 +257,10 @@ pub(crate) fn series_row(
 pub(crate) fn instance_rows(
     owner: &EntityId,
     at: &Address,
-    record: &InstanceRecord,
+    record: (&InstanceRecord, &Context),
 ) -> Result<Vec<Mutation>, SubmitError> {
     let [key, by_uid] = instance_keys(owner, at);
-    Ok(vec![set(key, record)?, set(by_uid, &(&at.study, &at.series))?])
+    Ok(vec![set(key, &record)?, set(by_uid, &(&at.study, &at.series))?])
 }
 
 /// Clears the rows of an instance that is replaced under another series or patient.
@@ -271,7 +270,7 @@ pub(crate) fn clear_instance(owner: &EntityId, at: &Address) -> [Mutation; 2] {
 
 fn instance_keys(owner: &EntityId, Address { study, series, instance }: &Address) -> [Bytes; 2] {
     let key = index(INSTANCE, owner.tenant()).text(study).text(series).text(instance);
-    [of(key, owner), of(index(UID, owner.tenant()).text(instance), owner)]
+    [of(key, owner), of(index(UID, owner.tenant()).text(instance).text(study), owner)]
 }
 
 /// Keeps what another object with the same UID replaces.
@@ -368,7 +367,7 @@ pub(crate) async fn instances(
     let mut found = stored_instances(snapshot, tenant, uids).await?;
     if !found.is_empty() {
         let rejected = rejections(snapshot, tenant, (study, instance)).await?;
-        found.retain(|row| !rejected.get(&row.at.instance).is_some_and(|it| it.1.reason.hides()));
+        found.retain(|row| !is_hidden(&rejected, &row.at.instance));
     }
     Ok(found)
 }
@@ -394,7 +393,7 @@ pub(crate) async fn stored_instances(
         let mut next = || texts.next().unwrap_or_default();
         let at = Address { study: next(), series: next(), instance: next() };
         if instance.is_none_or(|instance| instance == at.instance) {
-            found.push(InstanceRow { owner, at, record: decode(&value)? });
+            found.push(InstanceRow::decode(owner, at, &value)?);
         }
     }
     Ok(found)
@@ -409,19 +408,23 @@ pub(crate) async fn instance_in_study(
     if let Some(row) = stored_instances(snapshot, tenant, at.uids()).await?.pop() {
         return Ok(Some(row));
     }
-    let elsewhere = addresses(snapshot, tenant, &at.instance).await?;
-    match elsewhere.iter().find(|other| other.study == at.study) {
-        Some(other) => Ok(stored_instances(snapshot, tenant, other.uids()).await?.pop()),
-        None => Ok(None),
+    for other in addresses(snapshot, tenant, &at.instance).await? {
+        if other.study == at.study
+            && let Some(row) = stored_instances(snapshot, tenant, other.uids()).await?.pop()
+        {
+            return Ok(Some(row));
+        }
     }
+    Ok(None)
 }
 
-/// Where the instances with a UID are: one for each patient who has such an instance.
+/// Where the instances with a UID are. The keys of earlier releases have no study and are never
+/// cleared, so an address may be outdated.
 pub(crate) async fn addresses(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     instance: &str,
-) -> Result<Vec<Address>, SubmitError> {
+) -> Result<BTreeSet<Address>, SubmitError> {
     let rows = all_rows(snapshot, &index(UID, tenant).text(instance).finish()).await?;
     let addresses = rows.iter().map(|(_, value)| {
         let (study, series) = decode(value)?;

@@ -120,12 +120,15 @@ impl Archive {
             return Ok(None);
         }
         let Some(study) = self.study(&*snapshot, &at.study).await? else { return Ok(None) };
+        if study.is_retracted && !is_note {
+            return Ok(None);
+        }
         let mut is_repaired = false;
         if is_note && repair {
             let file = self.open(record, 0..record.length).await.map_err(|error| failed(&error))?;
             // A note that would be quarantined today is reported as not repaired.
             if let Ok(StoredFile { rejection: Some(note), .. }) = StoredFile::read(&file) {
-                match self.check_note(&internal_caller(), &study, &note).await {
+                match self.check_note(&internal_caller(), &study, (&at.instance, &note)).await {
                     Err(error) if error.concerns_content() => {}
                     checked => {
                         checked?;

@@ -25,6 +25,7 @@ mod transaction;
 
 use bytes::Bytes;
 use schema_drafts::{Format, LeftOut};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, SourceId};
 use schema_types::phi::Phi;
 use schema_wearable::Person;
@@ -112,10 +113,29 @@ pub enum Change {
 /// `MED-FILE-007` when the resource has no identifier or conflicts with a record.
 pub async fn person(
     gateway: &Gateway,
+    described: (&str, &Value),
+) -> Result<Option<EntityId>, ApiError> {
+    person_of_age(gateway, described, None).await
+}
+
+/// Like [`person`], for an input that states an age. `birth_year` is computed from that age; it is
+/// compared with the record and never stored.
+///
+/// # Errors
+/// As [`person`].
+pub async fn person_of_age(
+    gateway: &Gateway,
     (place, resource): (&str, &Value),
+    birth_year: Option<i32>,
 ) -> Result<Option<EntityId>, ApiError> {
     let snapshot = gateway.runtime.snapshot().await?;
     let described = DescribedPatient::of(resource);
     let found = known::person(gateway, &*snapshot, (place, &described)).await?;
+    if let Some(year) = birth_year
+        && described.contradicts_age((gateway, &*snapshot), (&found, year)).await?
+    {
+        let reason = "the identifier belongs to a patient of a different age";
+        return Err(ApiError::new(ErrorCode::FilePerson, reason));
+    }
     Ok(found.is_known.then_some(found.survivor))
 }

@@ -1,12 +1,12 @@
 //! FHIR resources for other services of a node: searched, judged and audited as for any client.
 
 use actors_patient::Patient;
-use actors_runtime::{load, query};
+use actors_runtime::{SubmitError, load, query};
 use actors_store::Snapshot;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use schema_types::ids::{EntityId, MessageDigest, SourceId};
+use schema_types::ids::{EntityId, MessageDigest, SourceId, TenantId};
 use schema_types::patient::Registration;
 use serde_json::Value;
 
@@ -85,8 +85,19 @@ pub async fn owner(
     snapshot: &dyn Snapshot,
     (resource_type, id): (&str, &str),
 ) -> Result<Option<EntityId>, ApiError> {
-    let owner = index::owner(snapshot, &gateway.tenant, resource_type, id).await?;
-    Ok(owner.map(|owner| owner.entity))
+    Ok(owner_in(snapshot, &gateway.tenant, (resource_type, id)).await?)
+}
+
+/// Like [`owner`], for a store that no node serves.
+///
+/// # Errors
+/// When the store cannot be read.
+pub async fn owner_in(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    (resource_type, id): (&str, &str),
+) -> Result<Option<EntityId>, SubmitError> {
+    Ok(index::owner(snapshot, tenant, resource_type, id).await?.map(|owner| owner.entity))
 }
 
 /// The latest version of a resource that is no deletion. No access check, no audit record.

@@ -1,7 +1,9 @@
 //! Decides whether a received instance may be stored, and under which patient (ID-1). The first
 //! instance of a study creates its ImagingStudy, and the Patient if there is none.
 
+use actors_store::Mutation;
 use bytes::Bytes;
+use chrono::{Datelike as _, Days, NaiveDate};
 use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::foreign::{self, ForeignFile};
@@ -18,7 +20,7 @@ use schema_types::ids::EntityId;
 use super::Archive;
 use super::filing::FiledStudy;
 use super::put::Arriving;
-use crate::index::{self, InstanceRow, Reason, StudyRecord};
+use crate::index::{self, InstanceRow, Reason, Rejection, StudyRecord};
 use crate::limits::STUDY_INSTANCES_MAX;
 
 /// An instance that may be stored.
@@ -26,8 +28,8 @@ pub(super) struct Admission {
     pub(super) study: FiledStudy,
     /// The stored instance with the same UID in this study.
     pub(super) existing: Option<InstanceRow>,
-    /// The owner of the rejection row that storing this instance reverts.
-    pub(super) reinstates: Option<EntityId>,
+    /// Clears the rejections that storing this instance reverts.
+    pub(super) reinstates: Vec<Mutation>,
 }
 
 impl Archive {
@@ -42,16 +44,15 @@ impl Archive {
         let existing = index::instance_in_study(&*snapshot, tenant, at).await?;
         let is_resend = existing.as_ref().is_some_and(|one| one.record.digest == arriving.digest.0);
         let rejected = index::rejections(&*snapshot, tenant, (&at.study, Some(&at.instance)));
-        let rejected = rejected.await?.into_values().next();
-        let rejected = rejected.filter(|(_, rejection)| !rejection.reason.is_note());
-        let reinstates = match rejected.map(|(owner, rejection)| (owner, rejection.reason)) {
-            None => None,
+        let mut reinstates = Vec::new();
+        for (owner, Rejection { reason, note, .. }) in rejected.await?.into_values().flatten() {
             // IOCM requires that an expired instance can be archived again.
-            Some((owner, Reason::RetentionExpired)) => Some(owner),
-            // Whether it is a correction of the deleted instance is seen from its content.
-            Some((owner, Reason::Deleted)) if !is_resend => Some(owner),
-            Some((_, reason)) => return Err(rejected_error(reason)),
-        };
+            if reason == Reason::RetentionExpired {
+                reinstates.push(index::clear_rejection(&owner, (&at.study, &at.instance), &note));
+            } else if !reason.is_note() {
+                return Err(rejected_error(reason));
+            }
+        }
         if existing.is_none() {
             let barring = index::barring_studies(&*snapshot, tenant, &at.instance).await?;
             Box::pin(self.check_not_barred(arriving, barring)).await?;
@@ -119,7 +120,8 @@ impl Archive {
             east_seconds: &|_| 0,
         };
         let patient = patient(&arriving.content.attributes, &reading, &arriving.issuer);
-        foreign::person(&self.gateway, ("PatientID (0010,0020)", &patient)).await
+        let born = birth_year(&arriving.content.attributes);
+        foreign::person_of_age(&self.gateway, ("PatientID (0010,0020)", &patient), born).await
     }
 
     async fn create_study(
@@ -190,7 +192,26 @@ impl Archive {
     }
 }
 
-pub(super) fn rejected_error(reason: Reason) -> ApiError {
+/// The year of birth according to Patient's Age (PS3.5 6.2, AS) and the date of the study.
+fn birth_year(attributes: &Attributes) -> Option<i32> {
+    const AGE_DAYS_MAX: u64 = 150 * 365;
+    let age = attributes.first(tags::PATIENT_AGE).trim().to_ascii_uppercase();
+    let (count, unit) = age.split_at(age.find(|c: char| !c.is_ascii_digit()).unwrap_or(age.len()));
+    let unit_days = match unit.trim() {
+        "D" => 1,
+        "W" => 7,
+        "M" => 30,
+        "Y" | "" => 365,
+        _ => return None,
+    };
+    let days = u64::from(count.parse::<u16>().ok()?) * unit_days + unit_days / 2;
+    let dates = [tags::STUDY_DATE, tags::SERIES_DATE, tags::ACQUISITION_DATE, tags::CONTENT_DATE];
+    let read = |tag| NaiveDate::parse_from_str(&attributes.first(tag).replace('.', ""), "%Y%m%d");
+    let day = dates.into_iter().filter_map(|tag| read(tag).ok()).find(|day| day.year() > 1900)?;
+    day.checked_sub_days(Days::new(days)).filter(|_| days <= AGE_DAYS_MAX).map(|day| day.year())
+}
+
+fn rejected_error(reason: Reason) -> ApiError {
     let reason = format!(
         "the instance was rejected ({}): restore it, or send a replacement with a new UID",
         reason.as_str()

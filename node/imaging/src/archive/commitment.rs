@@ -15,7 +15,7 @@ use schema_types::error_code::ErrorCode;
 
 use super::put::Arriving;
 use super::{Archive, failed};
-use crate::index::{self, InstanceRecord, Reason, RefusedFile};
+use crate::index::{self, InstanceRecord, RefusedFile};
 use crate::objects::ObjectError;
 use crate::web::limits::UID_LENGTH_MAX;
 
@@ -48,19 +48,21 @@ impl Archive {
         Ok(kept)
     }
 
-    /// The records under a UID that are available, or are rejection notes that have taken effect.
+    /// The records under a UID. A request may mean any of them, so there are none if one is
+    /// rejected, deleted or retracted. A rejection note that has taken effect counts as stored.
     async fn committable(&self, instance: &str) -> Result<Vec<InstanceRecord>, ApiError> {
         let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
         let mut records = Vec::new();
         for at in index::addresses(&*snapshot, tenant, instance).await? {
             let rejected =
                 index::rejections(&*snapshot, tenant, (&at.study, Some(instance))).await?;
-            let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
+            let is_rejected = rejected.values().flatten().any(|(_, one)| !one.reason.is_note());
             let study = self.study(&*snapshot, &at.study).await?;
-            if reason.is_none_or(Reason::is_note) && study.is_some_and(|it| !it.is_retracted) {
-                let rows = index::stored_instances(&*snapshot, tenant, at.uids()).await?;
-                records.extend(rows.into_iter().map(|row| row.record));
+            if is_rejected || study.is_none_or(|study| study.is_retracted) {
+                return Ok(Vec::new());
             }
+            let rows = index::stored_instances(&*snapshot, tenant, at.uids()).await?;
+            records.extend(rows.into_iter().map(|row| row.record));
         }
         Ok(records)
     }

@@ -4,7 +4,8 @@
 use actors_runtime::SubmitError;
 use actors_store::Mutation;
 use bytes::Bytes;
-use dicom_dictionary_std::tags;
+use dicom_core::Tag;
+use dicom_dictionary_std::{tags, uids};
 use node_ingest::error::ApiError;
 use node_ingest::foreign::{self, ForeignFile};
 use node_ingest::gateway::{Caller, Origin};
@@ -16,13 +17,30 @@ use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, MessageDigest, SourceId};
 
-use super::admit::{Admission, rejected_error};
+use super::admit::Admission;
 use super::{Archive, SentInstance, StoredInstance, failed};
-use crate::index::{self, Address, InstanceRecord, Reason, RefusedFile, SeriesRecord};
+use crate::index::{
+    self, Address, Context, InstanceRecord, InstanceRow, RefusedFile, SeriesRecord,
+};
 use crate::limits::{FILE_META_BYTES, INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectKey};
 
 const OPERATION: &str = "dicom-store";
+/// Attributes that tell one acquisition from another.
+const ACQUISITION: [Tag; 12] = [
+    tags::SOP_CLASS_UID,
+    tags::MODALITY,
+    tags::STUDY_DATE,
+    tags::STUDY_TIME,
+    tags::SERIES_DATE,
+    tags::SERIES_TIME,
+    tags::INSTANCE_NUMBER,
+    tags::ACQUISITION_NUMBER,
+    tags::ACQUISITION_DATE,
+    tags::ACQUISITION_TIME,
+    tags::CONTENT_DATE,
+    tags::CONTENT_TIME,
+];
 
 /// A received instance, parsed.
 pub(super) struct Arriving {
@@ -48,12 +66,12 @@ enum Action {
 
 impl Archive {
     /// Stores a file; it is durable when this returns. A resend changes nothing, unless the stored
-    /// file is lost. Other content with the same UID replaces the instance, whose former version is
-    /// retained. A rejection note takes effect before this returns.
+    /// file is lost. A correction replaces the instance, whose former version is retained; another
+    /// image with the same UID is quarantined. A rejection note takes effect before this returns.
     ///
     /// # Errors
-    /// `MED-FILE-*` or `MED-DICOM-003` when the file is quarantined; otherwise why the archive
-    /// cannot accept it now.
+    /// `MED-FILE-*`, `MED-DICOM-003` or `MED-PAT-010` when the file is quarantined; otherwise why
+    /// the archive cannot accept it now.
     pub async fn store(
         &self,
         caller: &Caller,
@@ -119,13 +137,13 @@ impl Archive {
             sop_class: attributes.first(tags::SOP_CLASS_UID).to_owned(),
             resource: format!("ImagingStudy/{}", admission.study.record.resource),
             is_repeat: matches!(action, Action::Repeat | Action::Retain)
-                && admission.reinstates.is_none(),
+                && admission.reinstates.is_empty(),
             warning,
         })
     }
 
     /// Runs work in place if it is short, else off the executor.
-    pub(super) async fn compute<T: Send + 'static>(
+    pub(crate) async fn compute<T: Send + 'static>(
         &self,
         is_heavy: bool,
         work: impl FnOnce() -> T + Send + 'static,
@@ -181,30 +199,23 @@ impl Archive {
         test_data::check_source(&self.gateway, &arriving.source).await?;
         let admission = self.admit(caller, arriving).await?;
         if let Some(note) = &arriving.content.rejection {
-            self.check_note(caller, &admission.study, note).await?;
+            self.check_note(caller, &admission.study, (&arriving.at.instance, note)).await?;
         }
         let Some(existing) = &admission.existing else {
             return Ok((admission, Action::Write { keeps_existing: false }));
         };
-        let action = self.compare(&existing.record, arriving, file).await?;
-        if matches!(action, Action::Repeat | Action::Retain) && admission.reinstates.is_some() {
-            let (snapshot, at) = (self.gateway.runtime.snapshot().await?, &arriving.at);
-            let instance = (at.study.as_str(), Some(at.instance.as_str()));
-            let rejected = index::rejections(&*snapshot, &self.gateway.tenant, instance).await?;
-            if rejected.values().any(|(_, one)| one.reason == Reason::Deleted) {
-                return Err(rejected_error(Reason::Deleted));
-            }
-        }
+        let action = self.compare(existing, arriving, file).await?;
         Ok((admission, action))
     }
 
     /// Compares a received file with the stored one of the same UID.
     async fn compare(
         &self,
-        existing: &InstanceRecord,
+        row: &InstanceRow,
         arriving: &Arriving,
         file: &Bytes,
     ) -> Result<Action, ApiError> {
+        let existing = &row.record;
         if existing.digest == arriving.digest.0 {
             let is_intact = self.file_fault(existing).await?.is_none();
             return Ok(if is_intact { Action::Repeat } else { Action::Repair });
@@ -212,18 +223,26 @@ impl Archive {
         let stored = match self.open(existing, 0..existing.length).await {
             Ok(stored) => stored,
             Err(ObjectError::Missing | ObjectError::Damaged) => {
+                check_same_acquisition(row, arriving)?;
                 return Ok(Action::Write { keeps_existing: false });
             }
             Err(error) => return Err(failed(&error)),
         };
         let file = file.clone();
         let compare = move || match (DicomFile::open(&stored), DicomFile::open_received(&file)) {
-            (Ok(stored), Ok(file)) => (is_same_content(&stored, &file), stored.cut_in().is_none()),
-            _ => (false, false),
+            (Ok(stored), Ok(file)) => (
+                is_same_content(&stored, &file),
+                pixels(&stored).is_some_and(|stored| Some(stored) == pixels(&file)),
+                stored.cut_in().is_none(),
+            ),
+            _ => (false, false, false),
         };
-        let (is_same, is_stored_complete) = self.compute(true, compare).await?;
+        let (is_same, has_same_pixels, is_stored_complete) = self.compute(true, compare).await?;
         if is_same {
             return Ok(Action::Repeat);
+        }
+        if !has_same_pixels {
+            check_same_acquisition(row, arriving)?;
         }
         if is_stored_complete && !arriving.content.warning.is_empty() {
             return Ok(Action::Retain);
@@ -257,8 +276,8 @@ impl Archive {
                 rows = self.rows(arriving, admission, (&record, keeps_existing)).await?;
             }
         }
-        if let Some(owner) = &admission.reinstates {
-            rows.push(index::clear_rejection(owner, (&at.study, &at.instance)));
+        if !admission.reinstates.is_empty() {
+            rows.extend(admission.reinstates.iter().cloned());
             operation = "dicom-store reinstate";
         }
         let is_changed = !rows.is_empty();
@@ -281,6 +300,9 @@ impl Archive {
         runtime.record(draft, rows).await?;
         if is_changed {
             self.note_change(&at.study);
+            if changes_lookup(arriving, admission) {
+                Box::pin(self.refresh_now(&at.study)).await;
+            }
         }
         Ok(())
     }
@@ -310,8 +332,7 @@ impl Archive {
         self.objects.put(record.object(), sealed).await.map_err(|error| failed(&error))
     }
 
-    /// The index rows of a new instance or version. A new version also corrects the attributes of
-    /// its series and study, such as the laterality.
+    /// The index rows of a new instance or version.
     async fn rows(
         &self,
         Arriving { at, content, .. }: &Arriving,
@@ -326,27 +347,52 @@ impl Archive {
             if keeps_existing {
                 rows.push(index::former_row(owner, &existing.at, &existing.record)?);
             }
-            let mut corrected = study.record.clone();
-            for (tag, value) in content.of(&[Level::Study]).iter() {
-                corrected.attributes.put(tag, value.clone());
-            }
-            if corrected.attributes != study.record.attributes {
-                let former = index::lookup_keys(&study.row_owner, &at.study, &study.record);
-                rows.extend(former.into_iter().map(Mutation::clear));
-                rows.extend(index::study_rows(&study.row_owner, &at.study, &corrected)?);
-            }
         }
-        rows.extend(index::instance_rows(owner, at, record)?);
+        let context = Context::of(content, existing.is_some());
+        rows.extend(index::instance_rows(owner, at, (record, &context))?);
         let snapshot = self.gateway.runtime.snapshot().await?;
         let series = index::series(&*snapshot, owner.tenant(), (&at.study, Some(&at.series)));
-        let stored = series.await?.pop();
-        if stored.is_none() || existing.is_some() {
-            let owner = stored.as_ref().map_or(owner, |stored| &stored.owner);
-            let record = SeriesRecord { attributes: content.of(&[Level::Series]) };
+        if series.await?.is_empty() {
+            let record = SeriesRecord { attributes: context.series };
             rows.push(index::series_row(owner, (&at.study, &at.series), &record)?);
         }
         Ok(rows)
     }
+}
+
+/// The complete pixel data of a file, as they are encoded.
+fn pixels<'a>(file: &'a DicomFile<'_>) -> Option<&'a [u8]> {
+    let pixels = file.elements().find(|element| element.tag == tags::PIXEL_DATA)?;
+    (!pixels.is_cut && !pixels.value.is_empty()).then_some(pixels.value)
+}
+
+/// Fails if a file with the UID of a stored instance is of another series or acquisition.
+fn check_same_acquisition(stored: &InstanceRow, arriving: &Arriving) -> Result<(), ApiError> {
+    let mut attributes = stored.record.attributes.clone();
+    if let Some(context) = stored.context()? {
+        attributes.add(&context.study);
+        attributes.add(&context.series);
+    }
+    let differs = |tag| {
+        let (stored, sent) = (attributes.first(tag), arriving.content.attributes.first(tag));
+        !stored.is_empty() && !sent.is_empty() && stored != sent
+    };
+    if stored.at == arriving.at && !ACQUISITION.into_iter().any(differs) {
+        return Ok(());
+    }
+    let reason = "another image of the study has this SOP Instance UID: send it with a new UID";
+    Err(ApiError::new(ErrorCode::ItemConflict, reason))
+}
+
+/// Whether an instance may change the date or the accession number by which its study is found:
+/// it states others, and it is a correction or the study has at most rejection notes left.
+fn changes_lookup(arriving: &Arriving, Admission { study, existing, .. }: &Admission) -> bool {
+    let (stored, sent) = (&study.record.attributes, &arriving.content.attributes);
+    let classes = stored.text(tags::SOP_CLASSES_IN_STUDY);
+    let is_empty = ["", uids::KEY_OBJECT_SELECTION_DOCUMENT_STORAGE].contains(&classes);
+    let differs = |tag| stored.first(tag) != sent.first(tag);
+    (existing.is_some() || is_empty)
+        && (differs(tags::STUDY_DATE) || differs(tags::ACCESSION_NUMBER))
 }
 
 /// Whether a file may be deflated: then even a small one takes long to read.

@@ -42,7 +42,14 @@ impl Archive {
         let what = (AuditAction::Delete, "dicom-delete");
         let study = self.study_to_change(caller, selection, what).await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
-        let found = index::instances(&*snapshot, &self.gateway.tenant, selection.uids()).await?;
+        let (tenant, uids) = (&self.gateway.tenant, selection.uids());
+        let mut found = index::stored_instances(&*snapshot, tenant, uids).await?;
+        // A rejected instance is deleted too, so that it stays hidden if its note is reverted.
+        let earlier = index::rejections(&*snapshot, tenant, (uids.0, uids.2)).await?;
+        found.retain(|row| {
+            let mut earlier = earlier.get(&row.at.instance).into_iter().flatten();
+            !earlier.any(|(_, one)| matches!(one.reason, Reason::Deleted | Reason::HiddenNote))
+        });
         let at = self.gateway.runtime.now().unix_micros();
         let rejection = Rejection { reason: Reason::Deleted, note: String::new(), at };
         let rows = found.iter().map(|one| {
@@ -51,8 +58,8 @@ impl Archive {
         self.change(caller, (&study, what), rows.collect::<Result<_, _>>()?).await
     }
 
-    /// Reverts the deletions within a study or a series, or the deletion or rejection of a single
-    /// instance. Returns the number of instances.
+    /// Reverts the deletions within a selection; for a single instance that is not deleted, its
+    /// rejections. Returns their number.
     ///
     /// # Errors
     /// As [`Archive::delete`].
@@ -85,18 +92,20 @@ impl Archive {
         let snapshot = self.gateway.runtime.snapshot().await?;
         let mut rejected = self.rejected_within(&*snapshot, selection).await?;
         let is_any = !rejected.is_empty();
+        let reverts_notes =
+            selection.instance.is_some() && rejected.iter().all(|(_, one)| !one.note.is_empty());
         rejected.retain(|(_, one)| match note {
             Some(note) => one.note == note,
-            None => selection.instance.is_some() || one.note.is_empty(),
+            None => reverts_notes || one.note.is_empty(),
         });
         if is_any && rejected.is_empty() && note.is_none() {
             let reason =
                 "nothing is deleted here: to revert a rejection, name its note or instance";
             return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
         }
-        let rows = rejected
-            .into_iter()
-            .map(|(owner, one)| index::clear_rejection(&owner, (&study.uid, &one.instance)));
+        let rows = rejected.into_iter().map(|(owner, one)| {
+            index::clear_rejection(&owner, (&study.uid, &one.instance), &one.note)
+        });
         self.change(caller, (&study, what), rows.collect()).await
     }
 
@@ -130,7 +139,10 @@ impl Archive {
         let series_of: std::collections::BTreeMap<String, String> =
             stored.into_iter().map(|one| (one.at.instance, one.at.series)).collect();
         let rejections = index::rejections(snapshot, tenant, (study, instance)).await?;
-        let selected = rejections.into_iter().filter(|(uid, (_, rejection))| {
+        let rejections = rejections
+            .into_iter()
+            .flat_map(|(uid, all)| all.into_iter().map(move |one| (uid.clone(), one)));
+        let selected = rejections.filter(|(uid, (_, rejection))| {
             let is_within = series.is_none() || instance.is_some() || series_of.contains_key(uid);
             is_within && !rejection.reason.is_note()
         });
@@ -199,7 +211,7 @@ impl Archive {
         &self,
         caller: &Caller,
         own: &FiledStudy,
-        note: &RejectionNote,
+        (note_uid, note): (&str, &RejectionNote),
     ) -> Result<(), ApiError> {
         self.check(caller, (AuditAction::Delete, REJECT)).await?;
         let (runtime, asking) = (&self.gateway.runtime, caller.asking());
@@ -218,8 +230,12 @@ impl Archive {
             return Err(ApiError::new(code, "no policy allows this"));
         }
         for (uid, instances) in &note.instances {
-            if instances.len() > STUDY_INSTANCES_MAX {
-                let reason = format!("a study has at most {STUDY_INSTANCES_MAX} instances");
+            // The rest of the index limit is left for deletions.
+            let earlier = index::rejections(&*snapshot, &self.gateway.tenant, (uid, None)).await?;
+            let earlier = earlier.values().flatten();
+            let others = earlier.filter(|(_, one)| !one.note.is_empty() && one.note != note_uid);
+            if others.count() + instances.len() > STUDY_INSTANCES_MAX {
+                let reason = format!("a study has at most {STUDY_INSTANCES_MAX} rejections");
                 return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
             }
             let other = if *uid == own.uid { None } else { self.study(&*snapshot, uid).await? };
@@ -244,7 +260,7 @@ impl Archive {
         own: &FiledStudy,
         (at, note): (&Address, &RejectionNote),
     ) -> Result<(), ApiError> {
-        let (runtime, tenant) = (&self.gateway.runtime, &self.gateway.tenant);
+        let runtime = &self.gateway.runtime;
         if self.is_applied(&*runtime.snapshot().await?, at).await? {
             return Ok(());
         }
@@ -255,19 +271,12 @@ impl Archive {
         for (uid, instances) in note.instances.iter().filter(|_| hides) {
             let snapshot = runtime.snapshot().await?;
             let Some(study) = self.study(&*snapshot, uid).await? else { continue };
-            let (earlier, mut rows) = (index::rejections(&*snapshot, tenant, (uid, None)), vec![]);
-            let earlier = earlier.await?;
+            let mut rows = Vec::new();
             for instance in instances {
-                let earlier = earlier.get(instance);
-                if earlier
-                    .is_none_or(|(_, one)| one.reason.strictness() < rejection.reason.strictness())
-                {
-                    let owner = earlier.map_or(&study.patient, |(owner, _)| owner);
-                    if rejection.reason.bars_patient() {
-                        rows.push(index::barred_row(owner, (uid, instance))?);
-                    }
-                    rows.push(index::rejection_row(owner, (uid, instance), &rejection)?);
+                if rejection.reason.bars_patient() {
+                    rows.push(index::barred_row(&study.patient, (uid, instance))?);
                 }
+                rows.push(index::rejection_row(&study.patient, (uid, instance), &rejection)?);
             }
             self.write_rejections(caller, (&study.patient, uid), what, &rows).await?;
             if *uid != own.uid {

@@ -1,14 +1,16 @@
-//! The counts and modalities of a study, from its instances that are not rejected.
+//! The attributes and counts of a study and its series, from the instances that are not hidden.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use dicom_dictionary_std::tags;
-use schema_dicom::{Attributes, SeriesContent, StudyContent};
+use schema_dicom::{
+    Attributes, Level, RejectionTitle, SeriesContent, StudyContent, attribute_level,
+};
 use schema_types::ids::{EntityId, TenantId};
 
-use crate::index::{self, StudyRecord};
+use crate::index::{self, InstanceRow, StudyRecord};
 
 /// A study as its instances describe it.
 pub(crate) struct StudySummary {
@@ -18,9 +20,20 @@ pub(crate) struct StudySummary {
     pub(crate) series: BTreeMap<String, Attributes>,
     /// The patients whose keys encrypt the rows.
     pub(crate) owners: BTreeSet<EntityId>,
+    /// Instances that should describe their series, but whose rows have no context.
+    pub(crate) without_context: Vec<InstanceRow>,
 }
 
-/// Counts the instances of a study.
+/// The instance with the lowest rank describes its series or study: the latest correction, else the
+/// first one received. A rejection note repeats the attributes of what it rejects, and comes last.
+fn rank(row: &InstanceRow) -> Result<(bool, i64), SubmitError> {
+    let is_note = RejectionTitle::of(&row.record.attributes).is_some();
+    let is_correction = row.context()?.is_some_and(|context| context.is_correction);
+    let at = row.record.received_at;
+    Ok((is_note, if is_correction { at.saturating_neg() } else { at }))
+}
+
+/// Describes a study by its visible instances.
 pub(crate) async fn summarize(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -34,17 +47,35 @@ pub(crate) async fn summarize(
         owners.insert(row.owner);
     }
     let rejections = index::rejections(snapshot, tenant, (uid, None)).await?;
+    let mut visible = Vec::new();
     for row in index::stored_instances(snapshot, tenant, (uid, None, None)).await? {
-        owners.insert(row.owner);
-        if rejections.get(&row.at.instance).is_some_and(|(_, one)| one.reason.hides()) {
-            continue;
+        owners.insert(row.owner.clone());
+        if !index::is_hidden(&rejections, &row.at.instance) {
+            visible.push((rank(&row)?, row));
         }
-        let content = series.entry(row.at.series).or_default();
+    }
+    visible.sort_by_key(|(rank, _)| *rank);
+    let (mut attributes, mut without_context) = (record.attributes.clone(), Vec::new());
+    for (position, (_, row)) in visible.into_iter().enumerate() {
+        let content = series.entry(row.at.series.clone()).or_default();
         content.instance_count += 1;
         classes.insert(row.record.attributes.first(tags::SOP_CLASS_UID).to_owned());
-        content.instances.push(row.record.attributes);
+        if content.instance_count > 1 {
+            content.instances.push(row.record.attributes);
+            continue;
+        }
+        content.instances.push(row.record.attributes.clone());
+        let Some(context) = row.context()? else {
+            without_context.push(row);
+            continue;
+        };
+        content.attributes = context.series;
+        if position == 0 {
+            attributes = attributes.only(|tag| attribute_level(tag) != Some(Level::Study));
+            attributes.add(&context.study);
+        }
     }
-    owners.extend(rejections.into_values().map(|(owner, _)| owner));
+    owners.extend(rejections.into_values().flatten().map(|(owner, _)| owner));
     let number = |attributes: &Attributes| {
         attributes.first(tags::INSTANCE_NUMBER).trim().parse::<i64>().unwrap_or(i64::MAX)
     };
@@ -62,11 +93,10 @@ pub(crate) async fn summarize(
     let join = |values: Vec<&str>| {
         values.into_iter().filter(|value| !value.is_empty()).collect::<Vec<_>>().join("\\")
     };
-    let mut attributes = record.attributes.clone();
     attributes.set(tags::MODALITIES_IN_STUDY, join(modalities.into_iter().collect()));
     attributes.set(tags::SOP_CLASSES_IN_STUDY, join(classes.iter().map(String::as_str).collect()));
     attributes.set(tags::NUMBER_OF_STUDY_RELATED_SERIES, series.len().to_string());
     attributes.set(tags::NUMBER_OF_STUDY_RELATED_INSTANCES, total.to_string());
     let study = StudyContent { attributes, series: series.into_values().collect() };
-    Ok(StudySummary { study, series: of_series, owners })
+    Ok(StudySummary { study, series: of_series, owners, without_context })
 }

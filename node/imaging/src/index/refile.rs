@@ -91,7 +91,8 @@ pub(crate) async fn refile(
                     let instance = parse(to.tenant(), rest, 2)?.0.pop().unwrap_or_default();
                     batch.add_instance(&*snapshot, (study, &instance)).await?;
                 } else if is_moved && name == REJECTION {
-                    let instance = parse(to.tenant(), rest, 1)?.0.pop().unwrap_or_default();
+                    let (texts, _) = parse(to.tenant(), rest, 2)?;
+                    let instance = texts.into_iter().next().unwrap_or_default();
                     let barred = index(BARRED, to.tenant()).text(&instance).text(study).finish();
                     for (key, value) in all_rows(&*snapshot, &barred).await? {
                         batch.add(&key, value)?;

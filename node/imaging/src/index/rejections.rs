@@ -1,5 +1,6 @@
 //! Rejections: rows that hide instances from every query and retrieval. The instance's own row and
 //! file are untouched, so a rejection can precede its instance and is reverted by clearing it.
+//! Each note and each deletion has its own row: an instance is hidden until all are cleared.
 
 use std::collections::BTreeMap;
 
@@ -52,19 +53,6 @@ impl Reason {
         !matches!(self, Self::VisibleNote)
     }
 
-    /// A rejection is replaced only by a stricter one, so that a later note cannot open the way
-    /// for an instance that was rejected for patient safety.
-    pub(crate) const fn strictness(self) -> u8 {
-        match self {
-            Self::VisibleNote => 0,
-            Self::RetentionExpired => 1,
-            Self::Deleted => 2,
-            Self::Quality => 3,
-            Self::IncorrectWorklistEntry | Self::PatientSafety => 4,
-            Self::HiddenNote => 5,
-        }
-    }
-
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Quality => "quality",
@@ -88,10 +76,15 @@ pub(crate) struct Rejection {
 }
 
 /// Rejections by SOP Instance UID, each with the patient whose row it is.
-pub(crate) type Rejections = BTreeMap<String, (EntityId, Rejection)>;
+pub(crate) type Rejections = BTreeMap<String, Vec<(EntityId, Rejection)>>;
 
-fn key(owner: &EntityId, (study, instance): (&str, &str)) -> Bytes {
-    of(index(REJECTION, owner.tenant()).text(study).text(instance), owner)
+/// Whether any rejection hides an instance.
+pub(crate) fn is_hidden(rejections: &Rejections, instance: &str) -> bool {
+    rejections.get(instance).into_iter().flatten().any(|(_, one)| one.reason.hides())
+}
+
+fn key(owner: &EntityId, (study, instance): (&str, &str), note: &str) -> Bytes {
+    of(index(REJECTION, owner.tenant()).text(study).text(instance).text(note), owner)
 }
 
 /// The row of a rejection.
@@ -100,12 +93,12 @@ pub(crate) fn rejection_row(
     instance: (&str, &str),
     rejection: &Rejection,
 ) -> Result<Mutation, SubmitError> {
-    set(key(owner, instance), rejection)
+    set(key(owner, instance, &rejection.note), rejection)
 }
 
-/// Clears a rejection.
-pub(crate) fn clear_rejection(owner: &EntityId, instance: (&str, &str)) -> Mutation {
-    Mutation::clear(key(owner, instance))
+/// Clears the rejection by a note, or the deletion if `note` is empty.
+pub(crate) fn clear_rejection(owner: &EntityId, instance: (&str, &str), note: &str) -> Mutation {
+    Mutation::clear(key(owner, instance, note))
 }
 
 /// The rejections of a study, or of one of its instances.
@@ -119,8 +112,9 @@ pub(crate) async fn rejections(
     let prefix = instance.map_or_else(|| start.clone(), |one| of_study().text(one).finish());
     let mut found = Rejections::new();
     for (key, value) in all_rows(snapshot, &prefix).await? {
-        let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 1)?;
-        found.insert(texts.into_iter().next().unwrap_or_default(), (owner, decode(&value)?));
+        let (texts, owner) = parse(tenant, key.get(start.len()..).unwrap_or_default(), 2)?;
+        let instance = texts.into_iter().next().unwrap_or_default();
+        found.entry(instance).or_default().push((owner, decode(&value)?));
     }
     Ok(found)
 }
@@ -144,8 +138,8 @@ pub(crate) async fn barring_studies(
     for (_, value) in all_rows(snapshot, &index(BARRED, tenant).text(instance).finish()).await? {
         let study: String = decode(&value)?;
         let rejected = rejections(snapshot, tenant, (&study, Some(instance))).await?;
-        let reason = rejected.into_values().next().map(|(_, rejection)| rejection.reason);
-        found.extend(reason.filter(|reason| reason.bars_patient()).map(|reason| (study, reason)));
+        let mut reasons = rejected.into_values().flatten().map(|(_, rejection)| rejection.reason);
+        found.extend(reasons.find(|reason| reason.bars_patient()).map(|reason| (study, reason)));
     }
     Ok(found)
 }

@@ -6,7 +6,9 @@ use actors_store::{RangeQuery, Snapshot, keys};
 use bytes::Bytes;
 use schema_types::ids::TenantId;
 
-use super::{Address, FORMER, INSTANCE, InstanceRecord, STUDY, damaged, decode, rejections};
+use super::{
+    Address, FORMER, INSTANCE, InstanceRecord, STUDY, damaged, decode, is_hidden, rejections,
+};
 use crate::limits::ROWS_PER_TRANSACTION_MAX;
 
 /// A position in an index. It stays valid from one snapshot to the next.
@@ -79,7 +81,7 @@ impl Scan {
             }
             let (tenant, [study, series, instance]) = texts(&key)?;
             let rejected = rejections(snapshot, &tenant, (&study, Some(&instance))).await?;
-            let is_current = !rejected.values().any(|(_, one)| one.reason.hides());
+            let is_current = !is_hidden(&rejected, &instance);
             let at = Address { study, series, instance };
             files.push(IndexedFile { tenant, at, record: decode(&value)?, is_current });
         }

@@ -2,13 +2,14 @@
 //! changed here: the index follows it.
 
 use actors_core::Authority;
+use actors_store::Mutation;
 use bytes::Bytes;
 use dicom_dictionary_std::tags;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Caller;
 use node_ingest::resources;
 use schema_dicom::{
-    AttributeValue, Attributes, Level, StudyContent, attribute_level, encode_data_set,
+    AttributeValue, Attributes, Level, StoredFile, StudyContent, attribute_level, encode_data_set,
     encode_file_head, imaging_study, syntaxes,
 };
 use schema_drafts::Reading;
@@ -16,15 +17,18 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::SourceId;
 use serde_json::{Value, json};
 
-use crate::archive::{Archive, ENTERED_IN_ERROR, FiledStudy, IMAGING_STUDY, summarize};
-use crate::index::{self, SeriesRecord};
+use crate::archive::{Archive, ENTERED_IN_ERROR, FiledStudy, IMAGING_STUDY, failed, summarize};
+use crate::index::{self, Context, InstanceRow, SeriesRecord};
 use crate::limits::CONFLICT_RETRIES_MAX;
+use crate::objects::ObjectError;
 
 /// Elements that list the instances: they are always the archive's.
 const CONTENT: [&str; 4] = ["numberOfSeries", "numberOfInstances", "modality", "series"];
-/// Elements that are updated if the instances have a value for them.
+/// Elements that are updated if the instances have a value for them, or no longer have one.
 const DESCRIPTION: [&str; 6] =
     ["identifier", "started", "referrer", "interpreter", "procedureCode", "description"];
+/// Updated only when the accession number changes, because it may have been linked to an order.
+const ORDER: &str = "basedOn";
 
 /// The archive itself, as the author of changes that follow from others.
 pub(crate) fn internal_caller() -> Caller {
@@ -57,6 +61,9 @@ impl Archive {
         }
         let (mut read, mut rows) = index::settle(&*snapshot, tenant, uid).await?;
         let has_news = !rows.is_empty();
+        if has_news && self.add_contexts(&summary.without_context).await? {
+            return Ok(false);
+        }
         let name = (IMAGING_STUDY, study.record.resource.as_str());
         let stored = resources::anywhere(&self.gateway, &*snapshot, name).await?;
         if !study.is_retracted && (has_news || !lists(stored.as_ref(), &summary.study)) {
@@ -65,8 +72,10 @@ impl Archive {
         if !has_news && study.record.attributes == summary.study.attributes {
             return Ok(true);
         }
+        let former = index::lookup_keys(&study.patient, uid, &study.record);
+        rows.extend(former.into_iter().map(Mutation::clear));
         study.record.attributes = summary.study.attributes;
-        rows.push(index::study_row(&study.patient, uid, &study.record)?);
+        rows.extend(index::study_rows(&study.patient, uid, &study.record)?);
         for (series, attributes) in summary.series {
             rows.push(index::series_row(
                 &study.patient,
@@ -80,6 +89,26 @@ impl Archive {
             self.note_change(uid);
         }
         Ok(true)
+    }
+
+    /// Completes rows of earlier releases from their files; returns whether any could be read.
+    async fn add_contexts(&self, rows: &[InstanceRow]) -> Result<bool, ApiError> {
+        let mut is_any = false;
+        for row in rows {
+            let bytes = match self.open(&row.record, 0..row.record.length).await {
+                Ok(bytes) => bytes,
+                Err(ObjectError::Missing | ObjectError::Damaged) => {
+                    row.record.report_lost();
+                    continue;
+                }
+                Err(error) => return Err(failed(&error)),
+            };
+            if let Ok(file) = self.compute(true, move || StoredFile::read(&bytes)).await? {
+                row.add_context(&self.gateway.runtime, &Context::of(&file, false)).await?;
+                is_any = true;
+            }
+        }
+        Ok(is_any)
     }
 
     /// Writes the next version, unless it is equal. Elements that users added are kept.
@@ -100,10 +129,16 @@ impl Archive {
         let derived = imaging_study(content, &reading, &subject);
         let mut resource = stored.clone().unwrap_or_else(|| derived.clone());
         resource["id"] = json!(study.record.resource);
-        for name in CONTENT.into_iter().chain(DESCRIPTION) {
-            match (derived.get(name), resource.as_object_mut()) {
-                (Some(value), Some(members)) => members.insert(name.to_owned(), value.clone()),
-                (None, Some(members)) if CONTENT.contains(&name) => members.shift_remove(name),
+        let before = StudyContent { attributes: study.record.attributes.clone(), series: vec![] };
+        let before = imaging_study(&before, &reading, &subject);
+        for name in CONTENT.into_iter().chain(DESCRIPTION).chain([ORDER]) {
+            let value = derived.get(name);
+            let is_outdated = CONTENT.contains(&name) || before.get(name) != value;
+            match (value, resource.as_object_mut()) {
+                (Some(value), Some(members)) if is_outdated || name != ORDER => {
+                    members.insert(name.to_owned(), value.clone())
+                }
+                (None, Some(members)) if is_outdated => members.shift_remove(name),
                 _ => None,
             };
         }

@@ -189,3 +189,37 @@ async fn without_a_purpose_nobody_sees_images() {
     let found = world.archive.instances(&caller, &[study("1.2.3")]).await;
     assert_eq!(found.unwrap_err().code, ErrorCode::PurposeRefused);
 }
+
+#[tokio::test]
+async fn an_age_is_compared_with_the_record_if_there_is_no_birth_date() {
+    let world = World::new().await;
+    world.store(image("1.2.3.1.1", &[])).await;
+    let ages = [
+        (("001D", "20261120", ""), false),
+        (("004Y", "20261120", "19000101"), false),
+        (("080Y", "20261120", ""), false),
+        (("064Y", "20261120", ""), true),
+        (("018M", "19621120", ""), true),
+        (("004Y", "20261120", "19610504"), true),
+    ];
+    for (number, ((age, day, born), is_stored)) in ages.into_iter().enumerate() {
+        let uid = format!("1.2.4.{number}");
+        let changes = [
+            (tags::STUDY_INSTANCE_UID, uid.as_str()),
+            (tags::PATIENT_AGE, age),
+            (tags::STUDY_DATE, day),
+            (tags::PATIENT_BIRTH_DATE, born),
+        ];
+        let refused = world.try_to_store(image(&format!("{uid}.1"), &changes)).await.err();
+        let expected = (!is_stored).then_some(ErrorCode::FilePerson);
+        assert_eq!(refused.map(|error| error.code), expected, "{age}");
+    }
+    let new = [
+        (tags::STUDY_INSTANCE_UID, "1.2.5"),
+        (tags::PATIENT_ID, "4712"),
+        (tags::PATIENT_BIRTH_DATE, ""),
+        (tags::PATIENT_AGE, "004Y"),
+    ];
+    world.store(image("1.2.5.1", &new)).await;
+    assert!(world.fhir("Patient?identifier=4712").await[0].get("birthDate").is_none());
+}

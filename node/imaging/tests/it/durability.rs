@@ -194,3 +194,54 @@ async fn a_study_with_a_lost_file_is_retrieved_as_partial_content() {
         assert!(failure.to_string().contains("MED-DICOM-004"));
     }
 }
+
+#[tokio::test]
+async fn another_image_with_the_same_uid_replaces_nothing() {
+    let world = World::new().await;
+    let file = image("1.2.3.1.1", &[]);
+    world.store(file.clone()).await;
+    for change in [(tags::SERIES_INSTANCE_UID, "1.2.3.2"), (tags::STUDY_DATE, "20261122")] {
+        let mut other = image("1.2.3.1.1", &[change]);
+        *other.last_mut().unwrap() = 9;
+        let refused = world.try_to_store(other).await.unwrap_err();
+        assert_eq!((refused.code, refused.quarantine.is_some()), (ErrorCode::ItemConflict, true));
+        assert_eq!(current(&world).await, file);
+        assert!(!is_committed(&world).await);
+    }
+}
+
+#[tokio::test]
+async fn a_uid_is_not_committed_while_it_is_hidden_in_any_study() {
+    for (patient, hidden) in [("4711", "1.2.3"), ("4711", "1.2.4"), ("4712", "1.2.4")] {
+        let world = World::new().await;
+        world.store(image("1.2.3.1.1", &[])).await;
+        let other = [(tags::STUDY_INSTANCE_UID, "1.2.4"), (tags::PATIENT_ID, patient)];
+        world.store(image("1.2.3.1.1", &other)).await;
+        world.archive.delete(&doctor(), &study(hidden)).await.unwrap();
+        assert!(!is_committed(&world).await);
+        world.archive.restore(&doctor(), &study(hidden)).await.unwrap();
+        assert!(is_committed(&world).await);
+        retract(&world, hidden).await;
+        assert!(!is_committed(&world).await);
+    }
+}
+
+async fn retract(world: &World, uid: &str) {
+    world.archive.settle().await;
+    let mut resource =
+        world.fhir(&format!("ImagingStudy?identifier=urn:oid:{uid}")).await.remove(0);
+    resource["status"] = json!("entered-in-error");
+    let path = format!("ImagingStudy/{}", resource["id"].as_str().unwrap());
+    assert_eq!(world.put(&path, &resource).await, 200);
+}
+
+#[tokio::test]
+async fn a_lost_file_of_a_retracted_study_does_not_fail_a_backup() {
+    let world = World::new().await;
+    world.store(image("1.2.3.1.1", &[])).await;
+    retract(&world, "1.2.3").await;
+    let empty = InBucket::new(Bucket::in_memory(&"s3://backup/images".parse().unwrap()));
+    let snapshot = world.gateway.runtime.snapshot().await.unwrap();
+    let copied = copy_images(&*snapshot, &empty, &empty).await.unwrap();
+    assert_eq!((copied.missing, copied.missing_inactive), (0, 1));
+}

@@ -3,13 +3,13 @@
 use axum::body::Body;
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
-use node_imaging::ArchiveOptions;
+use node_imaging::{ArchiveOptions, Page};
 use node_ingest::gateway::Caller;
-use schema_dicom::{AttributeValue, Attributes, DicomFile, encode_data_set};
+use schema_dicom::{AttributeValue, Attributes, DicomFile, Level, encode_data_set};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 
-use super::archive::study;
+use super::archive::{query, study};
 use super::identity::studies;
 use super::services::keys;
 use super::web::{Client, IMAGE};
@@ -158,8 +158,11 @@ async fn delete_is_audited_and_reversible_at_each_level() {
     assert_eq!(count(AuditAction::Delete, "dicom-delete"), 3);
     assert_eq!(count(AuditAction::Update, "dicom-restore"), 3);
     send("DELETE", IMAGE).await.expect(204);
-    world.store(image("1.2.3.1.1", &[(tags::LATERALITY, "R")])).await;
-    assert_eq!(available(&world).await.len(), 3, "a corrected instance replaces a deleted one");
+    for change in [(tags::PATIENT_NAME, "Renamed^Ada"), (tags::STATION_NAME, "ROUTER")] {
+        let refused = world.try_to_store(image("1.2.3.1.1", &[change])).await.unwrap_err();
+        assert_eq!(refused.code, ErrorCode::DicomRejected, "a changed header restores nothing");
+    }
+    assert_eq!(available(&world).await.len(), 2);
 }
 
 #[tokio::test]
@@ -194,4 +197,62 @@ async fn restoring_a_study_reverts_a_rejection_only_if_its_note_is_named() {
     assert_eq!(available(&world).await, ["1.2.3.1.2"]);
     send("POST", &format!("{restore}?note={NOTE}")).await.expect(200);
     assert_eq!(available(&world).await, ["1.2.3.1.1", "1.2.3.1.2"]);
+}
+
+#[tokio::test]
+async fn an_instance_is_hidden_until_every_rejection_is_reverted() {
+    // An empty title is a DELETE.
+    let pairs = [["113037", "113038"], ["113039", "113001"], ["", "113037"], ["113037", ""]];
+    for (titles, order) in pairs.into_iter().flat_map(|pair| [(pair, [0, 1]), (pair, [1, 0])]) {
+        let world = World::new().await;
+        let client = Client::new(&world);
+        let send = async |method, path: &str| client.send((method, path), &[], Body::empty()).await;
+        world.store(image("1.2.3.1.1", &[])).await;
+        let mut reverts = Vec::new();
+        for (title, uid) in titles.into_iter().zip([NOTE, "1.2.3.9.2"]) {
+            if title.is_empty() {
+                send("DELETE", IMAGE).await.expect(204);
+                reverts.push(format!("{IMAGE}/restore"));
+            } else {
+                let rejected = ("1.2.3", &["1.2.3.1.1".to_owned()][..]);
+                world.store(note(title, rejected, &[(tags::SOP_INSTANCE_UID, uid)])).await;
+                reverts.push(format!("/dicom-web/studies/1.2.3/restore?note={uid}"));
+            }
+        }
+        for (at, is_shown) in order.into_iter().zip([false, true]) {
+            send("POST", &reverts[at]).await.expect(200);
+            let shown = available(&world).await;
+            assert_eq!(shown.iter().any(|uid| uid == "1.2.3.1.1"), is_shown, "{titles:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_study_and_its_series_are_described_by_visible_instances() {
+    let left = [(tags::STUDY_DESCRIPTION, "Left knee"), (tags::LATERALITY, "L")];
+    let right = [(tags::ACCESSION_NUMBER, "A78"), (tags::LATERALITY, "R")];
+    for title in ["113001", "113038"] {
+        let world = World::new().await;
+        let expect = async |(accession, other), laterality, description: Option<&str>| {
+            let asked = query(Level::Series, &[(tags::ACCESSION_NUMBER, accession)]);
+            let found = world.archive.find(&doctor(), &asked, Page::default()).await.unwrap();
+            assert_eq!(found.matches[0].text(tags::LATERALITY), laterality);
+            assert_eq!(found.matches[0].text(tags::STUDY_DESCRIPTION), description.unwrap_or(""));
+            assert!(studies(&world, &[(tags::ACCESSION_NUMBER, other)]).await.is_empty());
+            world.archive.settle().await;
+            let resource = world.fhir("ImagingStudy").await.remove(0);
+            assert_eq!(resource["description"].as_str(), description);
+            assert_eq!(resource["identifier"][1]["value"], accession);
+            assert_eq!(resource["basedOn"][0]["identifier"]["value"], accession);
+        };
+        world.store(image("1.2.3.1.1", &left)).await;
+        world.store(note_for_first(title)).await;
+        world.store(image("1.2.3.1.2", &right)).await;
+        expect(("A78", "A77"), "R", None).await;
+        world.archive.delete(&doctor(), &study("1.2.3")).await.unwrap();
+        world.archive.restore_rejected(&doctor(), &study("1.2.3"), NOTE).await.unwrap();
+        let restore = format!("{IMAGE}/restore");
+        Client::new(&world).send(("POST", &restore), &[], Body::empty()).await.expect(200);
+        expect(("A77", "A78"), "L", Some("Left knee")).await;
+    }
 }

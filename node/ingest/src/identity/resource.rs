@@ -1,7 +1,9 @@
 //! The identity decision for patients that are described by a FHIR Patient resource: those of the
 //! FHIR API, and the drafts of documents, claims, images, tables and wearables.
 
-use actors_matching::identity::{Contradiction, IdentifierKind, Intent};
+use actors_matching::identity::{Contradiction, IdentifierKind, Intent, Traits};
+use actors_patient::Patient;
+use actors_patient::matching::{person, person_of};
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use futures::FutureExt as _;
@@ -10,9 +12,12 @@ use schema_types::ids::EntityId;
 use schema_types::patient::{DemographicsPatch, Identifier};
 use serde_json::Value;
 
-use super::resolve::{Description, PatientResolver, Resolution};
+use super::resolve::{Description, PatientResolver, Resolution, ResolvedPatient};
 use crate::fhir::index;
 use crate::gateway::Gateway;
+
+/// Years by which a stated age may differ from the birth date of the record.
+const AGE_TOLERANCE_YEARS: u32 = 2;
 
 /// The patient that a resource describes.
 pub(crate) struct DescribedPatient {
@@ -62,8 +67,39 @@ impl DescribedPatient {
         resolver.verify(patient, self.description(gateway, intent), selects).boxed().await
     }
 
+    /// Whether a year of birth that was computed from an age contradicts the resolved record. A
+    /// stated birth date takes precedence, and the age of an unidentified patient is a guess.
+    ///
+    /// # Errors
+    /// [`SubmitError`] when the store cannot be read.
+    pub(crate) async fn contradicts_age(
+        &self,
+        (gateway, snapshot): (&Gateway, &dyn Snapshot),
+        (found, estimated): (&ResolvedPatient, i32),
+    ) -> Result<bool, SubmitError> {
+        if !found.is_known || birth_year(person_of(&self.patch).birth_date.expose()).is_some() {
+            return Ok(false);
+        }
+        let mut years = Vec::new();
+        for id in [&found.patient, &found.survivor] {
+            let loaded = gateway.runtime.known_state::<Patient>(snapshot, id).await?;
+            let record = person(&loaded.state.demographics);
+            if !Traits::from(&record).is_unidentified() {
+                let dates = std::iter::once(&record.birth_date).chain(&record.other_birth_dates);
+                years.extend(dates.filter_map(|date| birth_year(date.expose())));
+            }
+        }
+        let distance = years.into_iter().map(|year| year.abs_diff(estimated)).min();
+        Ok(distance.is_some_and(|years| years > AGE_TOLERANCE_YEARS))
+    }
+
     fn description(&self, gateway: &Gateway, intent: Intent) -> Description<'_> {
         let stated_at = gateway.runtime.now();
         Description { identifiers: &self.identifiers, patch: &self.patch, intent, stated_at }
     }
+}
+
+/// The year of a birth date; `None` for a placeholder such as 1900-01-01.
+fn birth_year(date: &str) -> Option<i32> {
+    date.get(..4)?.parse().ok().filter(|year| (1901..9999).contains(year))
 }

@@ -175,7 +175,7 @@ fn tell_images(images: &CopiedImages, screen: Screen) -> Value {
     let CopiedImages { files, bytes, missing, missing_inactive } = images;
     screen.say(format!("{files} image files verified, {bytes} bytes"));
     if *missing_inactive > 0 {
-        screen.say(format!("{missing_inactive} files of replaced or rejected images are missing"));
+        screen.say(format!("{missing_inactive} files of replaced or hidden images are missing"));
     }
     json!({
         "files": files, "bytes": bytes, "missing": missing, "missing_inactive": missing_inactive,
