@@ -14,6 +14,10 @@ use crate::command::ResourceWrite;
 use crate::event::Event;
 
 const OBSERVATION: &str = "Observation";
+/// The start of `meta.source` in the resources that are derived from HL7 v2 messages.
+pub const HL7_SOURCE: &str = "urn:medulla:source:";
+/// The types whose identifiers are commonly shared by different items.
+const SHARED_NUMBERS: [&str; 4] = ["Claim", "ClaimResponse", "Coverage", "ExplanationOfBenefit"];
 
 /// One record's part of a correction. Both parts are committed in one atomic group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +53,48 @@ pub fn operation(kind: CorrectionKind) -> String {
 #[must_use]
 pub fn resource_fingerprint(digest: &MessageDigest) -> u64 {
     digest.0.first_chunk().copied().map_or(0, u64::from_be_bytes)
+}
+
+/// The elements of a resource that [`identity_fingerprint`] reads.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Identification {
+    identifier: Vec<BusinessIdentifier>,
+    master_identifier: Option<BusinessIdentifier>,
+    meta: Meta,
+}
+
+#[derive(Deserialize)]
+struct BusinessIdentifier {
+    system: Option<String>,
+    value: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Meta {
+    source: String,
+}
+
+/// A fingerprint that stays the same when a resource is amended or written differently: that of its
+/// business identifier and code, or else of its measured values. `None` if it has neither, or comes
+/// from HL7 v2, whose items are recognised by their ids.
+#[must_use]
+pub fn identity_fingerprint(write: &ResourceWrite) -> Option<u64> {
+    let resource: Identification = serde_json::from_slice(write.body.expose()).ok()?;
+    let resource_type = write.key.resource_type.as_str();
+    if resource.meta.source.starts_with(HL7_SOURCE) || SHARED_NUMBERS.contains(&resource_type) {
+        return None;
+    }
+    let identifiers = resource.identifier.into_iter().filter_map(|one| one.system.zip(one.value));
+    let master = resource.master_identifier.and_then(|one| one.system.zip(one.value));
+    if let Some((system, value)) = master.or_else(|| identifiers.min()) {
+        let code = write.facts.codes.first().map_or("", |code| code.code.as_str());
+        return Some(tie(&format!("{resource_type}\n{system}\n{value}\n{code}")));
+    }
+    // Values without a stated time have the time of their arrival.
+    let values = write.observations.iter().filter(|_| write.facts.date.is_some());
+    values.map(observation_fingerprint).reduce(u64::wrapping_add)
 }
 
 /// The fingerprint of an observation: its code, time and value.

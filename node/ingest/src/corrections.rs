@@ -11,6 +11,7 @@
 //! | `selection` | finds the items that belong to the selected ones |
 //! | `transfer` | rewrites items and encounters for another record |
 //! | `moving`, `split`, `split_person`, `revert` | plan the changes to each record |
+//! | `duplicates` | finds moved items that the target already has |
 //! | `changes` | turns the changes to one record into a command |
 //! | `commit`, `index` | check access, commit, and find corrections again |
 //! | `lookup` | lets later messages find, or be rejected for, corrected items |
@@ -18,6 +19,7 @@
 
 mod changes;
 mod commit;
+mod duplicates;
 pub(crate) mod index;
 mod lookup;
 mod moving;
@@ -40,8 +42,8 @@ use schema_types::patient::CorrectionKind;
 use crate::error::ApiError;
 
 pub(crate) use commit::{Applied, correct};
-pub(crate) use lookup::{check_not_moved, source_records};
-pub(crate) use split::split_id;
+pub(crate) use lookup::{CorrectedItems, LatestChange, check_not_moved, resend_rejection};
+pub(crate) use transfer::confirm;
 
 /// Resources that one correction changes in one record: they are committed in one transaction.
 pub(crate) const ITEMS_MAX: usize = 2_000;

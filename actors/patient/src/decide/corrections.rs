@@ -14,8 +14,8 @@ use super::observations::{self, Origin};
 use super::{Decided, Refusal, adt, resources, scores};
 use crate::command::{Command, ResourceWrite, WriteMode};
 use crate::corrections::{
-    CorrectionCommand, content_removed_by, observation_fingerprint, removed_by, resend_reason,
-    resource_fingerprint,
+    CorrectionCommand, content_removed_by, identity_fingerprint, observation_fingerprint,
+    removed_by, resend_reason, resource_fingerprint,
 };
 use crate::event::Event;
 use crate::found::identifier_row;
@@ -168,7 +168,8 @@ fn resource_removed_by<'a>(draft: &Draft<'a>, write: &ResourceWrite) -> Option<&
     }
     let (corrections, key) = (&draft.base.corrections, &write.key);
     removed_by(corrections, (&key.resource_type, &key.id)).or_else(|| {
-        let found = content_removed_by(corrections, resource_fingerprint(&write.facts.digest));
+        let found = content_removed_by(corrections, resource_fingerprint(&write.facts.digest))
+            .or_else(|| content_removed_by(corrections, identity_fingerprint(write)?));
         found.filter(|_| draft.resource(key).is_none())
     })
 }

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::resource::TRANSFERRED;
 use actors_patient::command::{ForeignVersion, ResourceFacts, ResourceWrite, WriteMode};
-use actors_patient::corrections::CorrectionCommand;
+use actors_patient::corrections::{CorrectionCommand, identity_fingerprint};
 use actors_runtime::Attachments;
 use schema_types::clinical::{Movement, ResourceKey};
 use schema_types::ids::{EncounterId, EntityId, MessageDigest};
-use schema_types::patient::{CorrectedItem, Correction, ItemChange, RecordIdentity};
+use schema_types::patient::{
+    CorrectedItem, Correction, CorrectionKind, ItemChange, RecordIdentity,
+};
 use schema_types::phi::Phi;
 use schema_types::privacy::AccessMarks;
 
@@ -115,7 +117,7 @@ impl Plan {
 
 impl Builder<'_> {
     fn remove(&self, part: &mut Prepared, item: Item, change: ItemChange) -> Result<(), ApiError> {
-        let (key, fingerprint) = (item.key.clone(), item.fingerprint());
+        let (key, mut fingerprint) = (item.key.clone(), item.fingerprint());
         let mut facts = ResourceFacts::default();
         if self.last_versions.contains_key(&key) {
             TRANSFERRED.clone_into(&mut facts.status);
@@ -133,6 +135,10 @@ impl Builder<'_> {
                 let exchange = self.exchange(source, message);
                 part.attachments.rows.extend(refile::cleared_rows(&part.record.entity, &body));
                 let stored = refile::write(&exchange, &part.record.entity, (body, digest))?;
+                // The two people of a split may have items with the same identifier.
+                if part.command.correction.kind != CorrectionKind::Split {
+                    fingerprint = identity_fingerprint(&stored).unwrap_or(fingerprint);
+                }
                 part.command.withdrawn.extend(stored.observations);
             }
         }

@@ -10,7 +10,7 @@ use super::changes::{Changes, Plan};
 use super::record::Record;
 use super::selection::{select, shortened_reports};
 use super::transfer::Transfer;
-use super::{Selection, key, reference, refused};
+use super::{Selection, duplicates, key, refused};
 use crate::error::ApiError;
 use crate::gateway::Gateway;
 use crate::http::limits::JOINED_RECORDS_MAX;
@@ -74,6 +74,7 @@ pub(super) async fn plan(
         items.values().for_each(|item| transfer.add_item(item.clone(), &item.key.id));
         let added = transfer.into_changes();
         check_target(gateway, (&source, &target), &added).await?;
+        duplicates::check(gateway, (&source, &target), selection, &added).await?;
         received = Some((target, added));
     }
     changes.removed = items.into_values().map(|item| (item, ItemChange::Removed)).collect();
@@ -95,10 +96,7 @@ pub(super) async fn check_target(
     }
     for (item, _) in &added.written {
         if target.item(gateway, &item.key, None).await?.is_some() {
-            let name = reference(&item.key);
-            return Err(refused(format!(
-                "the target has its own {name}: retract the item instead"
-            )));
+            return Err(duplicates::rejection(&item.key));
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors_patient::corrections::{observation_fingerprint, resource_fingerprint};
+use actors_patient::corrections::{HL7_SOURCE, observation_fingerprint, resource_fingerprint};
 use actors_patient::{Event, Patient};
 use actors_runtime::load::{self, JournalReader, JournalRow, Loaded};
 use actors_runtime::{SubmitError, query};
@@ -17,9 +17,6 @@ use serde_json::Value;
 use super::key;
 use crate::fhir::stored;
 use crate::gateway::Gateway;
-
-/// The start of `meta.source` in the resources that are derived from HL7 v2 messages.
-const HL7_SOURCE: &str = "urn:medulla:source:";
 
 /// A version of a resource that is not a deletion.
 #[derive(Clone)]

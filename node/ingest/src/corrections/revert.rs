@@ -11,6 +11,7 @@ use schema_types::patient::{Correction, CorrectionKind, ItemChange, PatientState
 
 use super::changes::{Changes, Plan};
 use super::record::Record;
+use super::selection::shortened_reports;
 use super::{reference, refused};
 use crate::error::ApiError;
 use crate::gateway::Gateway;
@@ -115,8 +116,8 @@ async fn restore_items(
         if current.as_ref().map(|item| item.fingerprint()) != expected {
             let name = reference(&entry.key);
             return Err(refused(format!(
-                "{name} has changed since the correction: revert later corrections first, or \
-                 move the item back"
+                "{name} has been changed or sent again since the correction, and a revert would \
+                 discard that: revert later corrections first, or move the item back"
             )));
         }
         let previous = match entry.previous_version {
@@ -131,6 +132,15 @@ async fn restore_items(
             }
             None => changes.removed.extend(current.map(|item| (item, ItemChange::Released))),
         }
+    }
+    // A resent result makes no new version, but its report does.
+    let removed = changes.removed.iter().map(|(item, _)| (item.key.clone(), item.clone()));
+    if let Some(report) = shortened_reports(gateway, record, &removed.collect()).await?.first() {
+        let name = reference(&report.key);
+        return Err(refused(format!(
+            "{name} has been sent with a moved result since the correction, and a revert would \
+             discard that result: move it back if it is misfiled"
+        )));
     }
     Ok(changes)
 }

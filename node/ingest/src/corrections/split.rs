@@ -24,7 +24,7 @@ use crate::fhir::exchange::derived_id;
 use crate::gateway::{Caller, Gateway};
 
 /// The id under which a split files a copy of a resource in the target record.
-pub(crate) fn split_id(id: &str, target: &EntityId) -> String {
+pub(super) fn split_id(id: &str, target: &EntityId) -> String {
     derived_id(&[b"split", id.as_bytes(), target.key().as_bytes()])
 }
 

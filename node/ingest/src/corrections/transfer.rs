@@ -6,7 +6,7 @@ use schema_fhir::render::encounter_id;
 use schema_types::clinical::{Movement, ResourceKey};
 use schema_types::ids::EncounterId;
 use schema_types::privacy::AccessMarks;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::changes::Changes;
 use super::record::{Content, Item, Record};
@@ -15,6 +15,27 @@ use super::{key, parse_reference, reference};
 /// The elements that name the patient of a resource.
 const SUBJECTS: [&str; 4] = ["subject", "patient", "beneficiary", "for"];
 const DATA_ABSENT: &str = "http://hl7.org/fhir/StructureDefinition/data-absent-reason";
+/// The system of the tag of an item that only a correction has attributed to its patient.
+const REFILED: &str = "urn:medulla:refiled";
+
+/// Removes the tag of a moved item, because a sender has stated the item for its new patient. Even
+/// an identical statement thus makes a new version, which a revert will not discard.
+pub(crate) fn confirm(resource: &mut Map<String, Value>) {
+    let Some(Value::Object(meta)) = resource.get_mut("meta") else { return };
+    let Some(Value::Array(tags)) = meta.get_mut("tag") else { return };
+    tags.retain(|tag| tag["system"] != REFILED);
+    if tags.is_empty() {
+        meta.shift_remove("tag");
+    }
+}
+
+fn mark_refiled(resource: &mut Map<String, Value>) {
+    confirm(resource);
+    let Value::Object(meta) = resource.entry("meta").or_insert_with(|| json!({})) else { return };
+    if let Value::Array(tags) = meta.entry("tag").or_insert_with(|| json!([])) {
+        tags.push(json!({ "system": REFILED, "code": "correction" }));
+    }
+}
 
 /// The items and encounters that go from one record to another.
 pub(super) struct Transfer<'a> {
@@ -95,6 +116,7 @@ impl<'a> Transfer<'a> {
     fn rewrite_resource(&self, body: &mut Value, id: &str) {
         let Some(members) = body.as_object_mut() else { return };
         members.insert("id".to_owned(), Value::from(id));
+        mark_refiled(members);
         if members.get("encounter").is_some_and(|encounter| self.stays_behind(encounter)) {
             members.shift_remove("encounter");
         }

@@ -9,6 +9,7 @@ use schema_types::ids::{EncounterId, EntityId, MessageDigest, ObservationId};
 use schema_wire::journal::StoredBody;
 
 use super::plan::{MessagePlan, PlannedCommand};
+use crate::corrections::CorrectedItems;
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::Gateway;
 use crate::merged;
@@ -51,7 +52,7 @@ pub(super) fn applies(plan: &MessagePlan) -> bool {
     )
 }
 
-/// Finds the results of merged patients, and gives them the ids under which they are stored.
+/// Finds merged and moved results, and gives them the ids under which they are stored.
 ///
 /// # Errors
 /// [`SubmitError`] when the store cannot be read.
@@ -64,14 +65,15 @@ pub(super) async fn locate(
     all.resize_with(plan.steps.len(), Vec::new);
     for (step, found) in plan.steps.iter_mut().zip(&mut all) {
         let Command::RecordObservations(report) = &mut step.command else { continue };
-        let records = merged::records(&snapshot, &step.patient).await?;
-        if records.len() == 1 {
+        let (records, corrected) =
+            merged::records_and_corrections(&snapshot, &step.patient).await?;
+        if records.len() == 1 && corrected.origins().is_empty() {
             continue;
         }
         for chunk in report.observations.chunks(LOOKUPS_AT_ONCE_MAX) {
             let mut lookups = Vec::with_capacity(chunk.len());
             for one in chunk {
-                lookups.push(find((gateway, &snapshot), &records, report, one));
+                lookups.push(find((gateway, &snapshot), (&records, &corrected), report, one));
             }
             found.extend(futures::future::try_join_all(lookups).await?);
         }
@@ -87,7 +89,7 @@ pub(super) async fn locate(
 /// The result in the first of the records that has it under any of its ids.
 async fn find(
     (gateway, snapshot): (&Gateway, &dyn Snapshot),
-    records: &[EntityId],
+    (records, corrected): (&[EntityId], &CorrectedItems),
     report: &ObservationReport,
     observation: &Observation,
 ) -> Result<Option<StoredResult>, SubmitError> {
@@ -96,6 +98,12 @@ async fn find(
     }
     let mut ids = vec![observation.id.clone()];
     ids.extend(report.other_names.get(&observation.id).into_iter().flatten().cloned());
+    // A moved result keeps the id that it had with the wrong patient.
+    let in_origins = |id| corrected.origins().iter().map(move |one| patient_specific_id(id, one));
+    let is_corrected =
+        |id: &ObservationId| corrected.latest(("Observation", id.as_str())).is_some();
+    let moved: Vec<ObservationId> = ids.iter().flat_map(in_origins).filter(is_corrected).collect();
+    ids.extend(moved);
     ids.extend(records.iter().map(|record| patient_specific_id(&observation.id, record)));
     let mut held = Vec::new();
     for id in ids {

@@ -1,5 +1,6 @@
 //! Moving and retracting misfiled data, and reverting that (PAT-15).
 
+mod afterwards;
 mod overlays;
 
 use axum::body::Body;
