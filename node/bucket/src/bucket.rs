@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use hyper::HeaderMap;
+use hyper::header::{HeaderName, HeaderValue, IF_MATCH};
 use node_env::Network;
 use object_store::aws::AmazonS3Builder;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
-    BackoffConfig, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions, PutPayload,
-    PutResult, RetryConfig,
+    BackoffConfig, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
+    PutPayload, PutResult, RetryConfig,
 };
 
 use crate::error::BucketError;
@@ -23,6 +25,9 @@ use crate::limits::{
 use crate::line::{Line, StoreConfig};
 use crate::listing::{is_marked, to_display};
 use crate::place::Place;
+
+/// The condition on the source of a copy.
+const COPY_IF_MATCH: &str = "x-amz-copy-source-if-match";
 
 /// An object as a list has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,6 +47,8 @@ pub struct Entry {
 pub struct Listing {
     /// Those that can be read, by name.
     pub entries: Vec<Entry>,
+    /// Names of the prefixes one level below.
+    pub folders: Vec<String>,
     /// Names of objects and folders that cannot be addressed, with `?` at each fault.
     pub unaddressable: Vec<String>,
 }
@@ -57,6 +64,8 @@ pub struct Written {
 #[derive(Clone)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
+    /// Builds clients for conditional requests; `None` for a store in memory.
+    builder: Option<Arc<AmazonS3Builder>>,
     place: Place,
 }
 
@@ -98,14 +107,15 @@ impl Bucket {
             .with_disable_bulk_delete(true)
             .with_retry(retry)
             .with_http_connector(line);
-        let store = builder.build().map_err(|_| BucketError::Config("its region is none"))?;
-        Ok(Self { store: Arc::new(store), place: place.clone() })
+        let store =
+            builder.clone().build().map_err(|_| BucketError::Config("its region is none"))?;
+        Ok(Self { store: Arc::new(store), builder: Some(Arc::new(builder)), place: place.clone() })
     }
 
     /// A store in memory that forgets everything at the end, for tests.
     #[must_use]
     pub fn in_memory(place: &Place) -> Self {
-        Self { store: Arc::new(InMemory::new()), place: place.clone() }
+        Self { store: Arc::new(InMemory::new()), builder: None, place: place.clone() }
     }
 
     /// Where it is.
@@ -225,7 +235,7 @@ impl Bucket {
     /// # Errors
     /// [`BucketError`]; [`BucketError::Name`] when one of them cannot be addressed.
     pub async fn list(&self) -> Result<Vec<Entry>, BucketError> {
-        let Listing { entries, unaddressable } = self.listing().await?;
+        let Listing { entries, unaddressable, .. } = self.listing().await?;
         if unaddressable.is_empty() { Ok(entries) } else { Err(BucketError::Name) }
     }
 
@@ -239,9 +249,11 @@ impl Bucket {
         let names =
             objects.chain(&found.common_prefixes).filter_map(|path| self.place.own_part(path));
         let unaddressable = names.filter(|name| is_marked(name)).map(to_display).collect();
+        let folders = found.common_prefixes.iter().filter_map(|path| self.place.own_part(path));
+        let folders = folders.filter(|name| !is_marked(name)).map(str::to_owned).collect();
         let mut entries = self.entries(found.objects);
         entries.retain(|entry| !is_marked(&entry.name));
-        Ok(Listing { entries, unaddressable })
+        Ok(Listing { entries, folders, unaddressable })
     }
 
     /// All objects below the prefix, by name.
@@ -268,14 +280,68 @@ impl Bucket {
         Some(Entry { name, bytes, written_at_ms, tag: found.e_tag.unwrap_or_default() })
     }
 
-    /// Gives an object another name, in place of what has that.
+    /// Whether a listed object still exists and has not been replaced.
     ///
     /// # Errors
-    /// [`BucketError`]; both names can have it then.
-    pub async fn rename(&self, name: &str, other: &str) -> Result<(), BucketError> {
-        let (from, to) = (self.path(name)?, self.path(other)?);
-        self.store.copy(&from, &to).await?;
-        Ok(self.store.delete(&from).await?)
+    /// [`BucketError`].
+    pub async fn is_unchanged(&self, entry: &Entry) -> Result<bool, BucketError> {
+        match self.look(&entry.name).await {
+            Ok(now) => Ok(now.bytes == entry.bytes && now.tag == entry.tag),
+            Err(BucketError::Missing) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Moves a listed object to the name `other`. An object that replaces it meanwhile stays.
+    ///
+    /// # Errors
+    /// [`BucketError::Missing`] if it was replaced or removed before the copy. After any other
+    /// error, both names can exist.
+    pub async fn rename(&self, entry: &Entry, other: &str) -> Result<(), BucketError> {
+        let (from, to) = (&self.path(&entry.name)?, &self.path(other)?);
+        let copy = |store: Arc<dyn ObjectStore>| async move { store.copy(from, to).await };
+        if !self.if_unchanged(entry, HeaderName::from_static(COPY_IF_MATCH), copy).await? {
+            return Err(BucketError::Missing);
+        }
+        let delete = |store: Arc<dyn ObjectStore>| async move { store.delete(from).await };
+        self.if_unchanged(entry, IF_MATCH, delete).await.map(drop)
+    }
+
+    /// Makes a request with the object's entity tag as its `condition`, and returns whether it took
+    /// effect. The object is also checked first, because some stores ignore or reject conditions.
+    async fn if_unchanged<F: Future<Output = object_store::Result<()>>>(
+        &self,
+        entry: &Entry,
+        condition: HeaderName,
+        request: impl Fn(Arc<dyn ObjectStore>) -> F,
+    ) -> Result<bool, BucketError> {
+        let conditional = self.with_header(condition, &entry.tag);
+        for store in conditional.into_iter().chain([Arc::clone(&self.store)]) {
+            if !self.is_unchanged(entry).await? {
+                break;
+            }
+            match request(store).await.map_err(BucketError::from) {
+                Ok(()) => return Ok(true),
+                Err(BucketError::Exists | BucketError::Missing) => {}
+                Err(BucketError::Away(reason)) if reason.starts_with("501") => {}
+                Err(error) => return Err(error),
+            }
+        }
+        match self.is_unchanged(entry).await? {
+            true => Err(BucketError::Away("it rejects the request".to_owned())),
+            false => Ok(false),
+        }
+    }
+
+    /// A client that adds a header to its requests, and does not retry them.
+    fn with_header(&self, name: HeaderName, value: &str) -> Option<Arc<dyn ObjectStore>> {
+        let value = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty())?;
+        let mut headers = HeaderMap::new();
+        headers.insert(name, value);
+        let builder = AmazonS3Builder::clone(self.builder.as_ref()?)
+            .with_client_options(ClientOptions::new().with_default_headers(headers))
+            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() });
+        Some(Arc::new(builder.build().ok()?))
     }
 
     /// Removes an object. One that is not there is fine.

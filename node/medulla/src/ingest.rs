@@ -5,13 +5,16 @@
 
 mod buckets;
 mod documents;
+mod envelope;
 pub(crate) mod fhir;
 pub(crate) mod files;
 pub(crate) mod kind;
 mod tally;
+mod unread;
 mod watch;
 mod wide;
 mod workers;
+mod writers;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -43,7 +43,8 @@ async fn objects_are_kept_found_and_removed() {
     let above = ["a.hl7", "b ü+&.csv", "c.hl7", "d.hl7"];
     assert_eq!(names(bucket.list().await.unwrap()), above);
     assert_eq!(names(bucket.list_all().await.unwrap()).len(), 5, "over several pages");
-    bucket.rename("a.hl7", "sent/b.hl7").await.unwrap();
+    assert_eq!(bucket.listing().await.unwrap().folders, ["sent"]);
+    bucket.rename(&bucket.look("a.hl7").await.unwrap(), "sent/b.hl7").await.unwrap();
     assert!(!bucket.has("a.hl7").await.unwrap() && bucket.has("sent/b.hl7").await.unwrap());
     bucket.delete("c.hl7").await.unwrap();
     bucket.delete("c.hl7").await.unwrap();
@@ -168,4 +169,24 @@ async fn loss_1_an_odd_key_is_reported_and_hides_no_other_object() {
     assert_eq!(listing.entries.iter().map(|entry| &entry.name).collect::<Vec<_>>(), ["good.hl7"]);
     assert!(listing.unaddressable.contains(&"a?b".to_owned()), "{listing:?}");
     assert_eq!(bucket.list_all().await, Err(BucketError::Name), "never an incomplete list");
+}
+
+#[tokio::test]
+async fn loss_1_a_rename_never_deletes_a_replacement() {
+    let store = StandIn::start().await;
+    let bucket = open("s3://drop", &config(&store)).unwrap();
+    // The requests of a rename are: check, copy, check, delete.
+    for (request, is_copied) in [(0, false), (1, false), (2, true), (3, true)] {
+        store.kept().objects.clear();
+        bucket.put("a", Bytes::from("first")).await.unwrap();
+        let entry = bucket.look("a").await.unwrap();
+        store.fail(&[vec![Fault::None; request], vec![Fault::Replaced("/drop/a")]].concat());
+        assert_eq!(bucket.rename(&entry, "b").await.is_ok(), is_copied, "{request}");
+        assert_eq!(bucket.get("a").await.unwrap(), "replaced", "{request}");
+        assert_eq!(bucket.get("b").await.ok(), is_copied.then(|| Bytes::from("first")));
+    }
+    let entry = bucket.look("a").await.unwrap();
+    store.fail(&[Fault::None, Fault::None, Fault::None, Fault::Status(501)]);
+    bucket.rename(&entry, "b").await.unwrap();
+    assert!(!bucket.has("a").await.unwrap(), "a store without conditional deletes");
 }

@@ -30,6 +30,8 @@ pub(crate) enum Fault {
     Late,
     /// It is done, and the connection breaks.
     Broken,
+    /// Another client replaces the object with this path first.
+    Replaced(&'static str),
 }
 
 #[derive(Debug, Default)]
@@ -102,11 +104,14 @@ async fn answer(
         let body = "<Error><Code>SlowDown</Code><Message>canary</Message></Error>";
         return Ok(told(status, body));
     }
+    if let Some(Fault::Replaced(path)) = fault {
+        kept.lock().unwrap().objects.insert(path.to_owned(), Bytes::from("replaced"));
+    }
     let answered = do_it(&mut kept.lock().unwrap(), &Request::from_parts(parts, body));
     match fault {
         Some(Fault::Late) => std::future::pending::<Result<Answer, std::io::Error>>().await,
         Some(Fault::Broken) => Err(std::io::Error::other("broken")),
-        Some(Fault::Status(_) | Fault::None) | None => Ok(answered),
+        Some(Fault::Status(_) | Fault::Replaced(_) | Fault::None) | None => Ok(answered),
     }
 }
 
@@ -156,6 +161,10 @@ fn do_it(kept: &mut Kept, request: &Request<Bytes>) -> Answer {
     if asked.query.contains_key("uploads") || asked.query.contains_key("uploadId") {
         return upload(kept, &asked);
     }
+    let current = kept.objects.get(&asked.name).map(tag);
+    if asked.header("if-match").is_some_and(|wanted| Some(wanted) != current.as_deref()) {
+        return error(412, "PreconditionFailed");
+    }
     match *request.method() {
         Method::PUT => put(kept, &asked),
         Method::DELETE => {
@@ -187,6 +196,9 @@ fn put(kept: &mut Kept, asked: &Asked<'_>) -> Answer {
         },
         None => asked.request.body().clone(),
     };
+    if asked.header("x-amz-copy-source-if-match").is_some_and(|wanted| wanted != tag(&bytes)) {
+        return error(412, "PreconditionFailed");
+    }
     let (tag, keeps_former) = (tag(&bytes), kept.keeps_former);
     kept.objects.insert(asked.name.clone(), bytes);
     let body = source.map(|_| format!("<CopyObjectResult><ETag>{tag}</ETag></CopyObjectResult>"));

@@ -12,7 +12,10 @@ use node_bucket::{Bucket, BucketError, Entry, Listing, Place};
 use node_env::real::TcpNetwork;
 use tempfile::NamedTempFile;
 
-use super::watch::{COPIES_MAX, End, FILES_MAX, REASONS, Stall, deliver, is_finished};
+use super::unread::{Unread, UnreadEntries};
+use super::watch::{
+    COPIES_MAX, End, FILES_MAX, REASONS, Stall, deliver, is_finished, unread_folder,
+};
 use super::workers::Pipeline;
 use crate::failure::Failure;
 use crate::screen::Screen;
@@ -102,18 +105,12 @@ impl Object {
             file.write_all(&part).map_err(NotCopied::Disk)?;
             at = end;
         }
-        if entry.bytes > step && !self.is_as_it_was().await.map_err(NotCopied::Store)? {
-            // Half of one and half of another.
+        if !bucket.is_unchanged(entry).await.map_err(NotCopied::Store)? {
+            // The copy may be a part of the replacement, or a mix of both.
             return Err(NotCopied::Store(BucketError::Missing));
         }
         file.flush().map_err(NotCopied::Disk)?;
         Ok(file)
-    }
-
-    /// Whether nobody has put something else in its place.
-    async fn is_as_it_was(&self) -> Result<bool, BucketError> {
-        let now = self.bucket.look(&self.entry.name).await?;
-        Ok((now.bytes, now.tag) == (self.entry.bytes, self.entry.tag.clone()))
     }
 
     /// Moves it into a folder beside it, under a name that is free; gives that.
@@ -125,7 +122,7 @@ impl Object {
                 copy => format!("{folder}/{copy}-{name}"),
             };
             if !self.bucket.has(&target).await? {
-                self.bucket.rename(name, &target).await?;
+                self.bucket.rename(&self.entry, &target).await?;
                 return Ok(target);
             }
         }
@@ -146,12 +143,14 @@ enum NotCopied {
 /// The first reason for which an object stays; the others are sent all the same.
 pub(super) async fn send_waiting(
     bucket: &Bucket,
+    unread: &mut UnreadEntries,
     pipeline: &Pipeline,
     screen: Screen,
 ) -> Result<(), Stall> {
     let listing = bucket.listing().await.map_err(|error| error.to_string())?;
-    let Listing { entries: mut waiting, unaddressable } = listing;
-    waiting.retain(|entry| is_finished(&entry.name));
+    let Listing { entries, folders, unaddressable } = listing;
+    let (mut waiting, temporary): (Vec<_>, Vec<_>) =
+        entries.into_iter().partition(|entry| is_finished(&entry.name));
     // In the order in which they came.
     waiting.sort_by(|one, other| {
         (one.written_at_ms, &one.name).cmp(&(other.written_at_ms, &other.name))
@@ -162,14 +161,11 @@ pub(super) async fn send_waiting(
         let sent = send(&object, pipeline, screen).await;
         result = result.and(sent.inspect_err(|why| screen.note(format!("{object}: {why}"))));
     }
-    for name in &unaddressable {
-        screen.note(format!("{}/{name}: skipped, the key cannot be addressed", bucket.place()));
-    }
-    if !unaddressable.is_empty() {
-        let fault = "an empty, `.` or `..` segment or a control character";
-        return result.and(Err(format!("objects whose key has {fault} are not read; rename them")));
-    }
-    result
+    let skipped = (unaddressable.into_iter().map(|name| (Unread::Key, name)))
+        .chain(folders.into_iter().filter_map(|name| Some((unread_folder(&name)?, name))))
+        .chain(temporary.into_iter().map(|entry| (Unread::Temporary, entry.name)));
+    let skipped = skipped.map(|(why, name)| (format!("{}/{name}", bucket.place()), why));
+    result.and(unread.report(skipped.collect(), screen))
 }
 
 async fn send(object: &Object, pipeline: &Pipeline, screen: Screen) -> Result<(), Stall> {
@@ -183,14 +179,15 @@ async fn send(object: &Object, pipeline: &Pipeline, screen: Screen) -> Result<()
     let end = deliver((copy.path(), object.to_string()), pipeline, screen).await?;
     drop(copy);
     let unmoved = |error: BucketError| format!("an object cannot be moved: {error}");
-    // Who put something else in its place wants that to be sent, too.
-    if object.is_as_it_was().await.map_err(unmoved)? {
-        let target = object.move_into(end.folder()).await.map_err(unmoved)?;
-        screen.note(format!("{object}: {}", end.folder()));
-        if let End::Refused(reasons) = end {
-            let name = format!("{target}{REASONS}");
-            object.bucket.put(&name, Bytes::from(reasons)).await.map_err(unmoved)?;
-        }
+    let target = match object.move_into(end.folder()).await {
+        // It was replaced meanwhile: the next poll sends the replacement.
+        Err(BucketError::Missing) => return Ok(()),
+        moved => moved.map_err(unmoved)?,
+    };
+    screen.note(format!("{object}: {}", end.folder()));
+    if let End::Refused(reasons) = end {
+        let name = format!("{target}{REASONS}");
+        object.bucket.put(&name, Bytes::from(reasons)).await.map_err(unmoved)?;
     }
     Ok(())
 }
@@ -232,7 +229,6 @@ mod tests {
             let object = Object { bucket: bucket.clone(), entry };
             let copy = object.fetch().await.unwrap();
             assert_eq!(std::fs::read_to_string(copy.path()).unwrap(), content);
-            assert!(object.is_as_it_was().await.unwrap());
             object.move_into("sent").await.unwrap();
         }
         assert_eq!(bucket.get("sent/day.csv").await.unwrap(), "one");
@@ -257,12 +253,13 @@ mod tests {
             called: None,
         };
         let bucket = Bucket::in_memory(&"s3://drop/lab".parse().unwrap());
+        let mut unread = UnreadEntries::default();
         let good = r#"{ "resourceType": "Patient", "id": "p1", "gender": "female" }"#;
         let bad = r#"{ "resourceType": "Patient", "id": "p2", "gender": 7 }"#;
         for (name, content) in [("a.json", good), ("b.json", bad), ("c.json.part", good)] {
             bucket.put(name, Bytes::from(content)).await.unwrap();
         }
-        send_waiting(&bucket, &pipeline, screen).await.unwrap();
+        send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap();
         let names = || async {
             let entries = bucket.list_all().await.unwrap().into_iter();
             entries.map(|entry| entry.name).collect::<Vec<_>>()
@@ -271,12 +268,16 @@ mod tests {
         assert_eq!(names().await, ["c.json.part", "refused/b.json", reasons, "sent/a.json"]);
         let told = bucket.get(reasons).await.unwrap();
         assert!(String::from_utf8_lossy(&told).contains("MED-FHIR-"), "{told:?}");
-        send_waiting(&bucket, &pipeline, screen).await.unwrap();
+        send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap();
         assert_eq!(names().await.len(), 4, "nothing is taken twice");
+        bucket.put("inner/a.json", Bytes::from(good)).await.unwrap();
+        send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap();
+        let stall = send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap_err();
+        assert!(stall.contains("subfolders"), "{stall}");
         // Its key is as long as S3 allows, so it cannot be moved into `sent`.
         bucket.put(&format!("{}.json", "a".repeat(1_015)), Bytes::from(good)).await.unwrap();
         bucket.put("d.json", Bytes::from(good)).await.unwrap();
-        let stall = send_waiting(&bucket, &pipeline, screen).await.unwrap_err();
+        let stall = send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap_err();
         assert!(stall.contains("cannot be moved"), "{stall}");
         assert!(bucket.has("sent/d.json").await.unwrap(), "LOSS-1: the watch continues");
         node.stop().await;

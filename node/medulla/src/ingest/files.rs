@@ -9,9 +9,11 @@ use std::sync::Arc;
 use flate2::read::MultiGzDecoder;
 use schema_drafts::Format as Foreign;
 use schema_hl7::batch::{BatchItem, split};
+use schema_types::error_code::ErrorCode;
 use schema_wearable::AppleHealthParts;
 
 use super::documents::{Documents, Piece};
+use super::envelope::Envelope;
 use super::kind::{Format, HEAD_BYTES, Kind, kind_of};
 use super::wide;
 use crate::failure::Failure;
@@ -36,6 +38,8 @@ fn read_whole(input: &mut dyn Read) -> io::Result<Vec<u8>> {
 pub(crate) struct Source {
     /// Path, and the name within an archive.
     pub(crate) name: String,
+    /// The path of the file, or of the archive that contains it.
+    pub(crate) file: String,
     /// Folder and kind, for the summary.
     pub(crate) group: String,
 }
@@ -56,6 +60,8 @@ pub(crate) trait Sink {
     fn fault(&mut self, source: &Arc<Source>, line: u64, reason: &str) -> Result<(), Closed> {
         self.broken(source, format!("line {}: {reason}", line + 1))
     }
+    /// The current file was read to its end, but its own counts show that a part is missing.
+    fn incomplete(&mut self, _source: &Arc<Source>, _reason: &str) {}
     /// The documents of the file that began last stood in a list.
     fn list(&mut self, _source: &Arc<Source>) {}
 }
@@ -114,7 +120,7 @@ pub(crate) fn read_as(
     let (name, lower) = (name.to_owned(), name.to_ascii_lowercase());
     let folder = Path::new(&name).parent();
     let folder = folder.map(|folder| folder.display().to_string()).unwrap_or_default();
-    let mut reader = Reader { format, folder, sink };
+    let mut reader = Reader { format, file: name.clone(), folder, sink };
     let file = match File::open(path) {
         Ok(file) => BufReader::new(file),
         Err(error) => return reader.fail(&name, &error),
@@ -134,6 +140,7 @@ pub(crate) fn read_as(
 
 struct Reader<'a> {
     format: Format,
+    file: String,
     folder: String,
     sink: &'a mut dyn Sink,
 }
@@ -141,7 +148,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn source(&self, name: &str, kind: &str) -> Arc<Source> {
         let group = format!("{} ({kind})", self.folder);
-        Arc::new(Source { name: name.to_owned(), group })
+        Arc::new(Source { name: name.to_owned(), file: self.file.clone(), group })
     }
 
     fn fail(&mut self, name: &str, error: &io::Error) -> Result<(), Closed> {
@@ -151,6 +158,8 @@ impl Reader<'_> {
 
     fn archive(&mut self, name: &str, reader: impl Read) -> Result<(), Closed> {
         let mut archive = tar::Archive::new(reader);
+        // Otherwise only the first of several concatenated archives is read.
+        archive.set_ignore_zeros(true);
         let entries = match archive.entries() {
             Ok(entries) => entries,
             Err(error) => return self.fail(name, &error),
@@ -255,6 +264,7 @@ impl Reader<'_> {
     fn hl7(&mut self, source: &Arc<Source>, input: &mut dyn Read) -> Taken {
         let mut held: Vec<u8> = Vec::new();
         let mut wanted = HL7_CHUNK_BYTES;
+        let mut envelope = Envelope::default();
         loop {
             let more = wanted.saturating_sub(held.len());
             let limit = u64::try_from(more).unwrap_or(u64::MAX);
@@ -267,10 +277,15 @@ impl Reader<'_> {
                 continue;
             };
             let rest = held.split_off(cut);
+            envelope.read(&held);
             if let Err(closed) = self.pieces(source, &held) {
                 return Ok(Err(closed));
             }
             if is_end {
+                if !envelope.is_complete() {
+                    let reason = "the batch trailers (BTS, FTS) do not match the file's content";
+                    self.sink.incomplete(source, &format!("{}: {reason}", ErrorCode::Hl7Batch));
+                }
                 return Ok(Ok(()));
             }
             (held, wanted) = (rest, HL7_CHUNK_BYTES);
@@ -284,6 +299,7 @@ impl Reader<'_> {
                     // What is no message is sent all the same: the node keeps it for a person.
                     self.sink.hl7(source, bytes.into_exposed())?;
                 }
+                // A heading between messages, or a finding that `Envelope` makes for the file.
                 BatchItem::Warning(_) => {}
             }
         }

@@ -65,6 +65,18 @@ pub(crate) enum Kind {
 /// Bytes of a file that are looked at.
 pub(crate) const HEAD_BYTES: usize = 4_096;
 
+/// A file that has only white space.
+const EMPTY: Kind = Kind::Skipped("empty");
+/// Prefixes of the names of files that accompany data, in lower case.
+const ACCOMPANYING: [&str; 5] = ["readme", "license", "licence", "._", ".ds_store"];
+
+/// Whether an archive is complete without this member.
+pub(crate) fn is_without_data(path: &str, kind: Kind) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+    let is_accompanying = ACCOMPANYING.iter().any(|prefix| name.starts_with(prefix));
+    kind == EMPTY || is_accompanying && matches!(kind, Kind::Skipped(_))
+}
+
 /// What a file of this name (without `.gz`) holds that begins like this.
 pub(crate) fn kind_of(name: &str, head: &[u8], format: Format) -> Kind {
     let lower = name.to_ascii_lowercase();
@@ -92,7 +104,7 @@ pub(crate) fn kind_of(name: &str, head: &[u8], format: Format) -> Kind {
         Some(foreign) => return Kind::Foreign(foreign),
     }
     match (extension, first) {
-        (_, None) => Kind::Skipped("empty"),
+        (_, None) => EMPTY,
         ("xml", _) | (_, Some(b'<')) => Kind::Skipped("XML"),
         ("ndjson" | "jsonl", _) => Kind::Lines,
         ("json", Some(b'{')) => Kind::Json,

@@ -1,6 +1,6 @@
 //! What became of what was sent: counts per folder and kind, and per code.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -46,6 +46,10 @@ pub(crate) struct Tally {
     lists: u64,
     /// What was wrong where, for the first of them.
     places: Vec<String>,
+    /// Files and archives that contain data. Any other is a stray file, such as a README.
+    data_files: BTreeSet<String>,
+    /// The first parts of each file or archive that were not sent, with the reason.
+    omissions: BTreeMap<String, Vec<String>>,
 }
 
 /// How many lines of reasons a person gets.
@@ -113,11 +117,33 @@ impl Tally {
         }
     }
 
+    /// Records that a file or archive contains data.
+    pub(crate) fn data_file(&mut self, file: &str) {
+        if !self.data_files.contains(file) {
+            self.data_files.insert(file.to_owned());
+        }
+    }
+
+    /// Records that a part of a file or archive was not sent.
+    pub(crate) fn omit(&mut self, file: &str, part: &str, reason: &str) {
+        let parts = self.omissions.entry(file.to_owned()).or_default();
+        if parts.len() < PLACES_SHOWN_MAX {
+            parts.push(format!("incomplete: {part}: {reason}"));
+        }
+    }
+
+    /// The omissions of each file that was sent only in part (LOSS-1).
+    fn incomplete(&self) -> impl Iterator<Item = &Vec<String>> {
+        let files = self.omissions.iter().filter(|(file, _)| self.data_files.contains(*file));
+        files.map(|(_, parts)| parts)
+    }
+
     /// Whether the node has all that was to be sent.
     pub(crate) fn is_all_taken(&self) -> bool {
         let Counts { messages, skipped, quarantined, failed, .. } = self.total();
         let is_nothing = messages == 0 && skipped > 0;
-        !is_nothing && quarantined + failed + self.entries_refused == 0
+        let is_complete = self.incomplete().next().is_none();
+        !is_nothing && is_complete && quarantined + failed + self.entries_refused == 0
     }
 
     pub(crate) fn total(&self) -> Counts {
@@ -130,7 +156,8 @@ impl Tally {
     pub(crate) fn reasons(&self) -> Vec<String> {
         let skipped = self.skipped.keys().map(|why| format!("skipped: {why}"));
         let codes = self.codes.keys().cloned();
-        skipped.chain(codes).chain(self.places.iter().cloned()).collect()
+        let places = self.places.iter().chain(self.incomplete().flatten());
+        skipped.chain(codes).chain(places.cloned()).collect()
     }
 
     /// The JSON that programs read.
@@ -146,6 +173,7 @@ impl Tally {
             "failed": failed,
             "skipped": skipped,
             "entries_refused": self.entries_refused,
+            "files_incomplete": self.incomplete().count(),
             "codes": self.codes,
             "skipped_because": self.skipped,
             "seconds": seconds,
@@ -189,7 +217,8 @@ impl Tally {
             let what = "files with a list of resources, each sent by itself";
             screen.note(format!("{:>8}  {what}", self.lists));
         }
-        self.places.iter().for_each(|place| screen.note(place));
+        let omissions = self.incomplete().flatten().take(PLACES_SHOWN_MAX);
+        self.places.iter().chain(omissions).for_each(|place| screen.note(place));
     }
 }
 

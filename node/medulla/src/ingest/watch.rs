@@ -3,7 +3,7 @@
 //! sent again, which has no second effect. Nothing that goes wrong with one file or one poll ends
 //! the watch: it is tried again at the next poll, and the feed counts as stalled meanwhile.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,9 @@ use node_bucket::Bucket;
 
 use super::buckets;
 use super::tally::Tally;
+use super::unread::{Unread, UnreadEntries};
 use super::workers::Pipeline;
+use super::writers::{identity, is_unterminated, open_for_writing};
 use crate::client::feed_health::{FeedHealth, is_final};
 use crate::failure::Failure;
 use crate::progress::Progress;
@@ -33,8 +35,32 @@ pub(super) const COPIES_MAX: usize = 100_000;
 /// What the name of a refused file has added in that of its reasons.
 pub(super) const REASONS: &str = ".reasons.txt";
 
-/// Length and time of a file: unchanged, nobody writes to it.
+/// Seconds for which a file that looks truncated must be unchanged before it is sent.
+const UNTERMINATED_SECONDS: u32 = 15;
+/// Seconds for which a file may be unchanged and open for writing before the feed is stalled.
+const OPEN_SECONDS_MAX: u32 = 60;
+/// Seconds for which a moved file is checked for late writes.
+const MOVED_SECONDS_MAX: u32 = 3_600;
+/// The reason for a file of which an earlier state was sent.
+const CHANGED: &str = "the file changed after it was read, and was sent again in full; its last \
+                       message may also have been stored truncated";
+
+/// Length and modification time of a file.
 type Look = (u64, Option<SystemTime>);
+
+/// A watched folder. Times are sums of poll intervals, so they are lower bounds.
+#[derive(Default)]
+struct Folder {
+    path: PathBuf,
+    interval_seconds: u32,
+    /// The files of the previous poll, with the seconds for which each has been unchanged.
+    waiting: BTreeMap<PathBuf, (Look, u32)>,
+    /// Files in `sent` and `refused`, as they were read, with the seconds since then.
+    moved: BTreeMap<PathBuf, (Look, u32)>,
+    /// Waiting files of which an earlier state was sent.
+    changed: BTreeSet<PathBuf>,
+    unread: UnreadEntries,
+}
 
 /// Looks into the folders every so many seconds, for as long as the program runs.
 ///
@@ -51,17 +77,27 @@ pub(super) async fn watch(
         return Err(Failure::usage(format!("{}: {reason}", other.display())));
     }
     let health = |feed: String| FeedHealth::new(feed, pipeline.targets.fhir.as_ref(), screen);
-    let of_folder =
-        |folder| (folder, health(format!("folder {}", Path::display(folder))), BTreeMap::new());
-    let mut folders: Vec<_> = folders.iter().map(PathBuf::as_path).map(of_folder).collect();
-    let buckets: Vec<_> =
-        buckets.iter().map(|one| (one, health(one.place().to_string()))).collect();
+    let paths: Vec<_> =
+        folders.iter().map(|path| path.canonicalize().unwrap_or_else(|_| path.clone())).collect();
+    let places = buckets.iter().map(|bucket| bucket.place().to_string());
+    let watched = paths.iter().map(|path| path.display().to_string()).chain(places).collect();
+    let folders = folders.iter().map(|path| {
+        let unread = UnreadEntries::new(&watched);
+        let folder =
+            Folder { path: path.clone(), interval_seconds: seconds, unread, ..Folder::default() };
+        (folder, health(format!("folder {}", path.display())))
+    });
+    let mut folders: Vec<_> = folders.collect();
+    let buckets = buckets
+        .iter()
+        .map(|bucket| (bucket, UnreadEntries::new(&watched), health(bucket.place().to_string())));
+    let mut buckets: Vec<_> = buckets.collect();
     loop {
-        for (folder, health, before) in &mut folders {
-            health.set(poll(folder, before, pipeline, screen).await.err());
+        for (folder, health) in &mut folders {
+            health.set(folder.poll(pipeline, screen).await.err());
         }
-        for (bucket, health) in &buckets {
-            health.set(buckets::send_waiting(bucket, pipeline, screen).await.err());
+        for (bucket, unread, health) in &mut buckets {
+            health.set(buckets::send_waiting(bucket, unread, pipeline, screen).await.err());
         }
         tokio::time::sleep(Duration::from_secs(u64::from(seconds))).await;
     }
@@ -70,48 +106,153 @@ pub(super) async fn watch(
 /// Why a feed is stalled. It names no file, since a file name can contain patient data.
 pub(super) type Stall = String;
 
-/// Sends the files of a folder that did not change since the previous poll.
-async fn poll(
-    folder: &Path,
-    before: &mut BTreeMap<PathBuf, Look>,
-    pipeline: &Pipeline,
-    screen: Screen,
-) -> Result<(), Stall> {
-    let mut present = BTreeMap::new();
-    let unreadable = |error: io::Error| format!("the folder cannot be read: {}", error.kind());
-    waiting(folder, &mut present).map_err(unreadable)?;
-    let mut settled: Vec<(&Look, &PathBuf)> = present
-        .iter()
-        .filter(|(path, look)| before.get(*path) == Some(*look))
-        .map(|(path, look)| (look, path))
-        .collect();
-    // In the order in which they came.
-    settled.sort_by_key(|((_, at), path)| (*at, *path));
-    let mut result = Ok(());
-    for (look, path) in settled {
-        let sent = send((path, look), pipeline, screen).await;
-        result =
-            result.and(sent.inspect_err(|why| screen.note(format!("{}: {why}", path.display()))));
+impl Folder {
+    /// Sends the files that did not change since the previous poll and show no sign of a writer.
+    async fn poll(&mut self, pipeline: &Pipeline, screen: Screen) -> Result<(), Stall> {
+        let mut result = self.recall(screen);
+        let unreadable = |error: io::Error| format!("the folder cannot be read: {}", error.kind());
+        let mut unread = self.list().map_err(unreadable)?;
+        let settled = self.waiting.iter().filter(|(_, (_, seconds))| *seconds > 0);
+        let mut settled: Vec<_> = settled.map(|(path, state)| (path.clone(), *state)).collect();
+        // In the order in which they came.
+        settled.sort_by_key(|(_, ((_, at), _))| *at);
+        let open =
+            open_for_writing(&settled.iter().filter_map(|(path, _)| path.file_name()).collect());
+        for (path, (look, seconds)) in settled {
+            // Sending the files before this one took time.
+            let Some(now) = fs::metadata(&path).ok().filter(|now| look_of(now) == look) else {
+                continue;
+            };
+            if open.contains(&identity(&now)) {
+                if seconds >= OPEN_SECONDS_MAX {
+                    unread.push((path.display().to_string(), Unread::Open));
+                }
+            } else if seconds >= UNTERMINATED_SECONDS
+                || !is_unterminated(&path, pipeline.format).unwrap_or(false)
+            {
+                let sent = self.send((&path, &now), pipeline, screen).await;
+                let note = |why: &Stall| screen.note(format!("{}: {why}", path.display()));
+                result = result.and(sent.inspect_err(note));
+            }
+        }
+        result.and(self.unread.report(unread, screen))
     }
-    *before = present;
-    result
+
+    /// Updates the waiting files, and returns the entries that are not read.
+    fn list(&mut self) -> io::Result<Vec<(String, Unread)>> {
+        let (mut waiting, mut unread) = (BTreeMap::new(), Vec::new());
+        let canonical = self.path.canonicalize()?;
+        for entry in fs::read_dir(&self.path)? {
+            let entry = entry?;
+            let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+            let metadata = match entry.metadata() {
+                // Its writer renamed it since the folder was listed.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                metadata => metadata?,
+            };
+            if metadata.is_file() && is_finished(&name) {
+                let look = look_of(&metadata);
+                let before = self.waiting.get(&path).filter(|(before, _)| *before == look);
+                let seconds = before.map_or(0, |(_, so_far)| self.after_poll(*so_far));
+                if waiting.len() < FILES_MAX {
+                    waiting.insert(path, (look, seconds));
+                }
+                continue;
+            }
+            let is_empty = || fs::read_dir(&path).is_ok_and(|mut inner| inner.next().is_none());
+            let why = match unread_folder(&name) {
+                None => continue,
+                Some(Unread::Folder) if !metadata.is_dir() => Unread::Special,
+                Some(_) if metadata.is_dir() && is_empty() => continue,
+                Some(why) => why,
+            };
+            if unread.len() < FILES_MAX {
+                unread.push((canonical.join(name).display().to_string(), why));
+            }
+        }
+        self.changed.retain(|path| waiting.contains_key(path));
+        self.waiting = waiting;
+        Ok(unread)
+    }
+
+    const fn after_poll(&self, seconds: u32) -> u32 {
+        seconds.saturating_add(self.interval_seconds)
+    }
+
+    /// Moves files back that were written to after they had been moved away.
+    fn recall(&mut self, screen: Screen) -> Result<(), Stall> {
+        let mut result = Ok(());
+        for (path, (look, seconds)) in std::mem::take(&mut self.moved) {
+            if fs::metadata(&path).is_ok_and(|now| look_of(&now) != look) {
+                screen.note(format!("{}: changed after it was read", path.display()));
+                match move_into(&path, &self.path) {
+                    Ok(back) => _ = self.changed.insert(back),
+                    Err(error) => {
+                        result = Err(unmoved(&error));
+                        self.moved.insert(path, (look, seconds));
+                    }
+                }
+            } else if seconds < MOVED_SECONDS_MAX {
+                self.moved.insert(path, (look, self.after_poll(seconds)));
+            }
+        }
+        // Under a high load the period becomes shorter.
+        if self.moved.len() > FILES_MAX {
+            let oldest = self.moved.values().map(|(_, seconds)| *seconds).max();
+            self.moved.retain(|_, (_, seconds)| Some(*seconds) < oldest.map(|most| most / 2 + 1));
+        }
+        result
+    }
+
+    async fn send(
+        &mut self,
+        (path, read): (&Path, &fs::Metadata),
+        pipeline: &Pipeline,
+        screen: Screen,
+    ) -> Result<(), Stall> {
+        let end = deliver((path, path.display().to_string()), pipeline, screen).await?;
+        match fs::metadata(path) {
+            Ok(now) if look_of(&now) == look_of(read) => {}
+            // It was continued or replaced meanwhile, and is sent again once it is complete.
+            Ok(now) => {
+                self.changed.extend((identity(&now) == identity(read)).then(|| path.to_owned()));
+                return Ok(());
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) => return Err(unmoved(&error)),
+        }
+        let end = match end {
+            End::Sent if self.changed.contains(path) => End::Refused(format!("{CHANGED}\n")),
+            End::Refused(why) if self.changed.contains(path) => {
+                End::Refused(format!("{CHANGED}\n{why}"))
+            }
+            End::Sent | End::Refused(_) => end,
+        };
+        let moved = move_into(path, &self.path.join(end.folder())).map_err(|why| unmoved(&why))?;
+        self.changed.remove(path);
+        self.moved.insert(moved.clone(), (look_of(read), 0));
+        screen.note(format!("{}: {}", path.display(), end.folder()));
+        if let End::Refused(reasons) = end {
+            let mut name = moved.into_os_string();
+            name.push(REASONS);
+            if let Err(error) = fs::write(&name, &reasons) {
+                screen.note(reasons);
+                let kind = error.kind();
+                return Err(format!("the reasons of a refused file cannot be written: {kind}"));
+            }
+        }
+        Ok(())
+    }
 }
 
-/// The files of a folder, not of those within.
-fn waiting(folder: &Path, found: &mut BTreeMap<PathBuf, Look>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let metadata = match entry.metadata() {
-            // Its writer renamed it since the folder was listed.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            metadata => metadata?,
-        };
-        if metadata.is_file() && is_finished(&name) && found.len() < FILES_MAX {
-            found.insert(entry.path(), look_of(&metadata));
-        }
-    }
-    Ok(())
+fn unmoved(error: &io::Error) -> Stall {
+    format!("a file cannot be moved: {}", error.kind())
+}
+
+/// How a subfolder of this name is reported; `None` for those that are expected.
+pub(super) fn unread_folder(name: &str) -> Option<Unread> {
+    let unread = if is_finished(name) { Unread::Folder } else { Unread::Temporary };
+    (![SENT, REFUSED, "lost+found"].contains(&name)).then_some(unread)
 }
 
 fn look_of(metadata: &fs::Metadata) -> Look {
@@ -172,40 +313,9 @@ pub(super) async fn deliver(
     Ok(if tally.is_all_taken() { End::Sent } else { End::Refused(reasons.join("\n") + "\n") })
 }
 
-async fn send(
-    (path, look): (&Path, &Look),
-    pipeline: &Pipeline,
-    screen: Screen,
-) -> Result<(), Stall> {
-    let end = deliver((path, path.display().to_string()), pipeline, screen).await?;
-    let unmoved = |error: io::Error| format!("a file cannot be moved: {}", error.kind());
-    match fs::metadata(path) {
-        Ok(metadata) if look_of(&metadata) == *look => {}
-        // Its writer continued meanwhile: it is sent again once it is complete.
-        Ok(_) => return Ok(()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(unmoved(error)),
-    }
-    let moved = move_into(path, end.folder()).map_err(unmoved)?;
-    screen.note(format!("{}: {}", path.display(), end.folder()));
-    if let End::Refused(reasons) = end {
-        let mut name = moved.into_os_string();
-        name.push(REASONS);
-        if let Err(error) = fs::write(&name, &reasons) {
-            screen.note(reasons);
-            return Err(format!(
-                "the reasons of a refused file cannot be written: {}",
-                error.kind()
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Moves a file into a folder beside it, under a name that is free.
-fn move_into(path: &Path, folder: &str) -> io::Result<PathBuf> {
-    let folder = path.parent().unwrap_or(Path::new(".")).join(folder);
-    fs::create_dir_all(&folder)?;
+/// Moves a file into a folder, under a name that is free.
+fn move_into(path: &Path, folder: &Path) -> io::Result<PathBuf> {
+    fs::create_dir_all(folder)?;
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let free = (1..COPIES_MAX).map(|copy| match copy {
         1 => folder.join(&name),
@@ -218,60 +328,5 @@ fn move_into(path: &Path, folder: &str) -> io::Result<PathBuf> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_finished_files_wait() {
-        let folder = tempfile::tempdir().unwrap();
-        for name in ["a.hl7", ".hidden", "b.csv.part", "c.TMP"] {
-            fs::write(folder.path().join(name), "x").unwrap();
-        }
-        fs::create_dir(folder.path().join(SENT)).unwrap();
-        let mut found = BTreeMap::new();
-        waiting(folder.path(), &mut found).unwrap();
-        assert_eq!(found.keys().collect::<Vec<_>>(), [&folder.path().join("a.hl7")]);
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn loss_1_no_file_and_no_failed_poll_ends_the_watch() {
-        let (root, screen) = (tempfile::tempdir().unwrap(), Screen::new(false));
-        let pipeline = Pipeline {
-            // Nothing is sent: these files have no known format.
-            targets: super::super::Targets::parse(&["mllp://127.0.0.1:0".to_owned()], None)
-                .unwrap(),
-            format: super::super::kind::Format::Auto,
-            concurrency: 1,
-            tally: Arc::default(),
-            progress: Arc::new(Progress::new(screen, 0, "files")),
-            called: None,
-        };
-        let (folder, mut before) = (root.path().join("drop"), BTreeMap::new());
-        let stall = poll(&folder, &mut before, &pipeline, screen).await.unwrap_err();
-        assert!(stall.contains("cannot be read"), "{stall}");
-        fs::create_dir(&folder).unwrap();
-        fs::write(folder.join("Smith.txt"), "no data").unwrap();
-        fs::write(folder.join("cut.hl7.gz"), [0x1f, 0x8b, 8]).unwrap();
-        std::os::unix::fs::symlink("missing", folder.join(REFUSED)).unwrap();
-        poll(&folder, &mut before, &pipeline, screen).await.unwrap();
-        let stall = poll(&folder, &mut before, &pipeline, screen).await.unwrap_err();
-        assert!(stall.contains("cannot be moved") && !stall.contains("Smith"), "{stall}");
-        fs::remove_file(folder.join(REFUSED)).unwrap();
-        poll(&folder, &mut before, &pipeline, screen).await.unwrap();
-        for name in ["Smith.txt", "cut.hl7.gz"] {
-            assert!(folder.join(REFUSED).join(format!("{name}{REASONS}")).exists(), "{name}");
-        }
-    }
-
-    #[test]
-    fn files_of_one_name_are_kept_apart() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("day.csv");
-        for content in ["one", "two"] {
-            fs::write(&path, content).unwrap();
-            move_into(&path, SENT).unwrap();
-        }
-        let read = |name: &str| fs::read_to_string(folder.path().join(SENT).join(name)).unwrap();
-        assert_eq!((read("day.csv"), read("2-day.csv")), ("one".to_owned(), "two".to_owned()));
-    }
-}
+#[path = "watch_test.rs"]
+mod tests;

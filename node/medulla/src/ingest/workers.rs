@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::fhir;
 use super::files::{self, Closed, Sink, Source};
-use super::kind::{Format, Kind};
+use super::kind::{Format, Kind, is_without_data};
 use super::tally::Tally;
 use super::{About, Targets};
 use crate::client::delivery::{self, Fate};
@@ -156,17 +156,21 @@ impl Sink for Feeder {
             return Err(Closed);
         }
         let mut tally = lock(&self.tally);
-        match kind {
-            Kind::Skipped(reason) => tally.skip(&source.group, reason),
-            Kind::Hl7 if self.lanes.is_empty() => {
-                tally.skip(&source.group, "HL7 v2, and no --to mllp://host:port");
+        let skipped = match kind {
+            Kind::Skipped(reason) => Some(reason),
+            Kind::Hl7 => self.lanes.is_empty().then_some("HL7 v2, and no --to mllp://host:port"),
+            Kind::Json | Kind::Lines | Kind::Xml | Kind::Foreign(_) => {
+                self.documents.is_none().then_some("not HL7 v2, and no --to http://host:port/fhir")
             }
-            Kind::Json | Kind::Lines | Kind::Xml | Kind::Foreign(_) if self.documents.is_none() => {
-                tally.skip(&source.group, "not HL7 v2, and no --to http://host:port/fhir");
+        };
+        match skipped {
+            Some(reason) => {
+                tally.skip(&source.group, reason);
+                if !is_without_data(&source.name, kind) {
+                    tally.omit(&source.file, &source.name, reason);
+                }
             }
-            Kind::Hl7 | Kind::Json | Kind::Lines | Kind::Xml | Kind::Foreign(_) => {
-                tally.file(&source.group)
-            }
+            None => tally.file(&source.group),
         }
         // The lane with the most room; in turn when they are equal.
         let count = self.lanes.len();
@@ -198,6 +202,14 @@ impl Sink for Feeder {
         Ok(())
     }
 
+    fn incomplete(&mut self, source: &Arc<Source>, reason: &str) {
+        if !self.lanes.is_empty() {
+            let mut tally = lock(&self.tally);
+            tally.data_file(&source.file);
+            tally.omit(&source.file, &source.name, reason);
+        }
+    }
+
     fn list(&mut self, _source: &Arc<Source>) {
         lock(&self.tally).list();
     }
@@ -218,7 +230,9 @@ async fn send_hl7(
     let mut connection = Mllp::new(address, is_tls);
     while let Some(item) = items.recv().await {
         let fate = connection.deliver(&item.bytes).await;
-        lock(&tally).message(&item.source.group, &fate);
+        let mut tally = lock(&tally);
+        tally.data_file(&item.source.file);
+        tally.message(&item.source.group, &fate);
     }
 }
 
@@ -244,11 +258,14 @@ async fn send_fhir(
             }
         };
         let Some(question) = question else {
-            lock(&tally).skip(&source.group, "JSON or XML, but not a resource");
+            let (mut tally, reason) = (lock(&tally), "JSON or XML, but not a resource");
+            tally.skip(&source.group, reason);
+            tally.omit(&source.file, &format!("{}, line {}", source.name, line + 1), reason);
             continue;
         };
         let delivered = delivery::deliver(&http, question).await;
         let mut tally = lock(&tally);
+        tally.data_file(&source.file);
         tally.message(&source.group, &delivered.fate);
         delivered.refused_entries.iter().for_each(|code| tally.refused_entry(code));
         if let Some(reason) = &delivered.reason {

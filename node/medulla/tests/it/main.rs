@@ -11,6 +11,7 @@ mod images;
 mod live;
 mod metrics;
 mod paging;
+mod partial_files;
 mod populations;
 mod reconcile;
 mod restoring;
