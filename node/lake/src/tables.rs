@@ -124,6 +124,13 @@ pub fn observation() -> Shape {
     Shape::new(FINDINGS, "observation", Period::Day, &columns)
 }
 
+/// A value of an Observation that names a device and no patient. It is not in `observation`, which
+/// has the patient's copy of it if the device was associated.
+#[must_use]
+pub fn device_observation() -> Shape {
+    Shape { name: "device_observation".to_owned(), ..observation() }
+}
+
 /// A result of a risk model.
 #[must_use]
 pub fn score() -> Shape {
@@ -257,6 +264,7 @@ pub fn all() -> Vec<Shape> {
         encounter(),
         stay(),
         observation(),
+        device_observation(),
         score(),
         alert(),
         census_hour(),

@@ -41,7 +41,7 @@ fn kind(column: &view::Column) -> ColumnKind {
 }
 
 /// A time as FHIR writes it. What says only a day, a month or a year is its beginning, in UTC.
-fn instant(text: &str) -> Option<Timestamp> {
+pub(crate) fn instant(text: &str) -> Option<Timestamp> {
     let whole = match text.len() {
         4 => format!("{text}-01-01T00:00:00Z"),
         7 => format!("{text}-01T00:00:00Z"),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actors_patient::state::condition_label;
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
-use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
+use schema_types::clinical::{Location, Observation, ObservationStatus, ObservationValue};
 use schema_types::ids::EntityId;
 use schema_types::patient::{
     AdministrativeSex, Alert, AlertStatus, DECEASED_AT_UNKNOWN, EncounterStatus, MISFILED,
@@ -81,6 +81,48 @@ const fn finality(status: ObservationStatus) -> &'static str {
 /// The name of the row of a record in the table `person`.
 pub(crate) fn record_row(names: &Names, record: &str) -> i64 {
     names.owned_row(record, &["record"])
+}
+
+/// The cells of an observation that was received `at`, without `committed_version`.
+pub(super) fn observation_cells(
+    names: &Names,
+    (one, at): (&Observation, Timestamp),
+    stay: Option<&str>,
+    place: Option<&Location>,
+) -> Vec<Cell> {
+    let (value, text, unit) = match &one.value {
+        ObservationValue::Quantity(of) => (number(of.value), of.value.to_string(), of.unit.clone()),
+        ObservationValue::Coded(code) => {
+            let text = if code.display.is_empty() { &code.code } else { &code.display };
+            (Cell::Empty, text.clone(), String::new())
+        }
+        ObservationValue::Text(text) => (Cell::Empty, text.expose().clone(), String::new()),
+        ObservationValue::Sampled { origin, .. } => {
+            (Cell::Empty, String::new(), origin.unit.clone())
+        }
+        ObservationValue::Absent(_) => (Cell::Empty, String::new(), String::new()),
+    };
+    let device = one.device.as_ref().map(|device| names.entity(device));
+    vec![
+        Cell::text(stay.unwrap_or_default()),
+        Cell::text(resource_of(one.id.as_str())),
+        Cell::Instant(one.effective_at),
+        Cell::Instant(at),
+        Cell::text(one.code.system.as_str()),
+        Cell::text(one.code.code.as_str()),
+        Cell::text(one.code.display.as_str()),
+        Cell::text(one.category.as_str()),
+        Cell::text(finality(one.status)),
+        value,
+        Cell::text(text),
+        Cell::text(unit),
+        one.measured.map_or(Cell::Empty, |(measure, _)| Cell::text(measure.label())),
+        one.measured.map_or(Cell::Empty, |(_, value)| number(value)),
+        Cell::text(device.as_deref().unwrap_or_default()),
+        Cell::text(one.provenance.source.as_str()),
+        Cell::text(place.map(|place| place.facility.clone()).unwrap_or_default()),
+        Cell::text(place.map(|place| place.ward.clone()).unwrap_or_default()),
+    ]
 }
 
 impl Writer<'_> {
@@ -253,41 +295,7 @@ impl Writer<'_> {
         let stay = one.encounter.as_ref().or_else(|| visit.map(|visit| &visit.encounter));
         let stay = stay.map(|stay| self.encounter_key(stay.as_str()));
         let place = visit.map(|visit| &visit.location);
-        let (value, text, unit) = match &one.value {
-            ObservationValue::Quantity(of) => {
-                (number(of.value), of.value.to_string(), of.unit.clone())
-            }
-            ObservationValue::Coded(code) => {
-                let text = if code.display.is_empty() { &code.code } else { &code.display };
-                (Cell::Empty, text.clone(), String::new())
-            }
-            ObservationValue::Text(text) => (Cell::Empty, text.expose().clone(), String::new()),
-            ObservationValue::Sampled { origin, .. } => {
-                (Cell::Empty, String::new(), origin.unit.clone())
-            }
-            ObservationValue::Absent(_) => (Cell::Empty, String::new(), String::new()),
-        };
-        let device = one.device.as_ref().map(|device| self.names.entity(device));
-        let cells = vec![
-            Cell::text(stay.as_deref().unwrap_or_default()),
-            Cell::text(resource_of(one.id.as_str())),
-            Cell::Instant(one.effective_at),
-            Cell::Instant(at),
-            Cell::text(one.code.system.as_str()),
-            Cell::text(one.code.code.as_str()),
-            Cell::text(one.code.display.as_str()),
-            Cell::text(one.category.as_str()),
-            Cell::text(finality(one.status)),
-            value,
-            Cell::text(text),
-            Cell::text(unit),
-            one.measured.map_or(Cell::Empty, |(measure, _)| Cell::text(measure.label())),
-            one.measured.map_or(Cell::Empty, |(_, value)| number(value)),
-            Cell::text(device.as_deref().unwrap_or_default()),
-            Cell::text(one.provenance.source.as_str()),
-            Cell::text(place.map(|place| place.facility.clone()).unwrap_or_default()),
-            Cell::text(place.map(|place| place.ward.clone()).unwrap_or_default()),
-        ];
+        let cells = observation_cells(self.names, (one, at), stay.as_deref(), place);
         self.push("observation", (Day::of(one.effective_at), key, order), cells);
         // The earlier statement can be of another day, where there can be one.
         let may_move = match one.status {

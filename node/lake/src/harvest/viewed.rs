@@ -3,21 +3,23 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use node_ingest::resources;
+use schema_fhir::{ExtractContext, Resource, extract};
 use schema_types::clinical::{ResourceKey, ResourceMeta};
-use schema_types::ids::{EntityId, EntityKind};
+use schema_types::ids::{EntityId, EntityKind, MessageDigest, SourceId};
 use schema_types::patient::PatientEvent;
 use schema_views::omop::Mapped;
 use serde_json::Value;
 
-use super::patient::Changes;
+use super::patient::{Changes, observation_cells};
 use super::{Harvester, researched};
 use crate::error::LakeError;
 use crate::omop;
 use crate::rejected::{LAKE_ERROR, Rejection, Source};
 use crate::rows::{Cell, Day, Row};
-use crate::views::ViewTable;
+use crate::views::{ViewTable, instant};
 
 /// The column of views that names a patient.
 const PATIENT_ID: &str = "patient_id";
@@ -73,6 +75,16 @@ struct Target<'a> {
     version: i64,
 }
 
+/// The table for the values of an Observation that has no patient. Those of a patient come from
+/// events instead.
+fn values_table(owner: &EntityId, resource_type: &str) -> Option<&'static str> {
+    match owner.kind() {
+        EntityKind::Facility if resource_type == "Observation" => Some("observation"),
+        EntityKind::Device if resource_type == "Observation" => Some("device_observation"),
+        EntityKind::Patient | EntityKind::Facility | EntityKind::Device => None,
+    }
+}
+
 impl Harvester {
     /// The tables that are derived from a resource type.
     fn tables_of(&self, resource_type: &str) -> Vec<String> {
@@ -96,7 +108,8 @@ impl Harvester {
         };
         for (resource, (order, day)) in &touched.0 {
             let (ResourceKey { resource_type, id }, order, day) = (resource, *order, *day);
-            let tables = self.tables_of(resource_type);
+            let mut tables = self.tables_of(resource_type);
+            tables.extend(values_table(owner, resource_type).map(str::to_owned));
             if tables.is_empty() {
                 continue;
             }
@@ -155,7 +168,37 @@ impl Harvester {
                 rejections.push(Rejection::new(&view.shape.name, Source::Resource, reason));
             }
         }
+        if let Some(table) = values_table(target.owner, name.0) {
+            let rows = resource.map(|resource| self.value_rows(resource, target)).transpose()?;
+            let change = changes.entry(table.to_owned()).or_default();
+            change.moved.insert(target.row_key);
+            match rows {
+                Some(rows) => change.rows.extend(rows),
+                None => change.gone.push((target.row_key, target.order)),
+            }
+        }
         Ok(rejections)
+    }
+
+    /// The rows of an Observation that has no patient: at least one.
+    fn value_rows(&self, resource: Value, target: &Target<'_>) -> Result<Vec<Row>, SubmitError> {
+        let damaged = || SubmitError::Damaged { place: "resource body".to_owned() };
+        let updated = resource.pointer("/meta/lastUpdated").and_then(Value::as_str);
+        let received_at = updated.and_then(instant).ok_or_else(damaged)?;
+        let context = ExtractContext {
+            tenant: target.owner.tenant().clone(),
+            source: SourceId::new(""),
+            message: MessageDigest::default(),
+            received_at,
+        };
+        let facts = extract(&Resource::from_value(resource).map_err(|_| damaged())?, &context);
+        let rows = facts.observations.iter().map(|one| {
+            let mut cells = observation_cells(&self.names, (one, received_at), None, None);
+            cells.push(Cell::Whole(target.version));
+            let (day, patient) = (Day::of(one.effective_at), Arc::clone(target.patient));
+            Row { day, key: target.row_key, order: target.order, patient, cells }
+        });
+        Ok(rows.collect())
     }
 
     /// Adds the rows of a resource in one view. Returns the reason if they are incomplete.

@@ -162,3 +162,29 @@ async fn a_lost_search_index_is_restored_and_orphans_are_removed() {
     let last = audited.unwrap().pop().unwrap().record.operation;
     assert_eq!(last, "reconcile search-index [found 0, repaired 0]");
 }
+
+#[tokio::test]
+async fn observations_without_a_patient_have_rows_that_follow_the_resource() {
+    let observation = |id: &str, member: &str, reference: &str| {
+        serde_json::json!({
+            "resourceType": "Observation", "id": id, "status": "final", "code": { "text": "Air" },
+            "valueQuantity": { "value": 21 }, member: { "reference": reference },
+        })
+    };
+    let world = World::new().await;
+    let ids = |table| world.column(table, "observation_id");
+    world.put([patient("a"), observation("room", "subject", "Location/l")]).await;
+    world.put([observation("none", "specimen", "Specimen/s")]).await;
+    world.put([observation("sensor", "device", "Device/d")]).await;
+    world.harvest().await;
+    assert_eq!(ids("observation"), ["none", "room"]);
+    assert_eq!(world.column("observation", "patient_key"), ["", ""]);
+    assert_eq!(ids("device_observation"), ["sensor"]);
+    world.put([observation("none", "subject", "Patient/a")]).await;
+    world.put([observation("room", "subject", "Group/g")]).await;
+    world.delete("Observation/sensor").await;
+    world.harvest().await;
+    assert_eq!(ids("observation"), ["none", "room"]);
+    assert!(ids("device_observation").is_empty());
+    assert!(lake(&reconciler(&world).await, false).await.is_empty());
+}

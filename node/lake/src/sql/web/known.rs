@@ -14,12 +14,13 @@ use crate::tables;
 use crate::views;
 
 /// What a row is in tables that no view makes.
-const ROWS: [(&str, &str); 12] = [
+const ROWS: [(&str, &str); 13] = [
     ("patient", "A person, with identifiers, name and birth date"),
     ("encounter", "A stay or visit"),
     ("stay", "The time in one place of a stay"),
     ("person", "Each person for questions about populations, without a name"),
     ("observation", "A value, as sent and in the unit of its measure"),
+    ("device_observation", "A value of an Observation that names a device and no patient"),
     ("fact_score", "A result of a score"),
     ("fact_alert", "An alert as it stands"),
     ("fact_census_hour", "A ward at a full hour"),
