@@ -18,8 +18,8 @@ const OBJECT_BYTES: usize = 56;
 /// Average rounding of a string's allocation.
 const STRING_BYTES: usize = 6;
 /// Additional bytes of a string in an array, such as a given name: these are also indexed and kept
-/// in the state of their owner.
-const LISTED_STRING_BYTES: usize = 112;
+/// in the state of their owner. A given name takes 400 to 480 bytes of peak memory.
+const LISTED_STRING_BYTES: usize = 480;
 /// Bytes per digit: numbers keep their digits as text.
 const DIGIT_BYTES: usize = 4;
 /// Texts up to this length fit the allowance whatever they contain.
@@ -202,6 +202,10 @@ mod tests {
         for item in [r#""a""#, r#""n123456""#, "0", "[]", "{}", r#"{"a":{"b":1}}"#, r#""\\""#] {
             assert_eq!(check(&list(item, 300_000)), Err(OverBudget), "{item}");
             assert_eq!(check(&list(item, 10_000)), Ok(()), "{item}");
+        }
+        for length in [12, 16, 32] {
+            let name = format!(r#""{}""#, "n".repeat(length));
+            assert_eq!(check(&list(&name, 100_000)), Err(OverBudget), "names of {length} bytes");
         }
         let concept = r#"{"code":"A12345","display":"Cholera"}"#;
         assert_eq!(check(&list(concept, 100_000)), Ok(()));

@@ -55,6 +55,9 @@ const INPUTS_MAX: usize = 1_000;
 const PLAIN_PIECE_BYTES: usize = 64 * 1024;
 /// The same for gzip, which can expand by a factor of 1,000.
 const GZIP_PIECE_BYTES: usize = 256;
+/// How long the rest of a failed import is discarded: many clients read the response only after
+/// they have sent the whole body.
+const DISCARD_DURATION_MAX: Duration = Duration::from_secs(2);
 /// Media types of lines.
 const LINES: [&str; 3] = ["application/fhir+ndjson", "application/ndjson", "application/x-ndjson"];
 
@@ -137,8 +140,11 @@ async fn of_body(
         while lines.is_full() || is_last {
             let batch = lines.batch();
             let Some(last) = batch.last().map(|line| line.number) else { break };
-            let storing = importer.store(0, batch, &mut counted).await;
-            storing.map_err(|error| so_far(error, stored))?;
+            if let Err(error) = importer.store(0, batch, &mut counted).await {
+                let rest = async { while let Some(Ok(_)) = chunks.next().await {} };
+                tokio::time::timeout(DISCARD_DURATION_MAX, rest).await.unwrap_or_default();
+                return Err(so_far(error, stored));
+            }
             stored = last;
         }
         if is_last {

@@ -21,6 +21,9 @@ use crate::http::app::App;
 
 /// Refused lines that an answer names (LIM-1); the others are counted, and in quarantine like them.
 const NAMED_MAX: usize = 1_000;
+/// Rejected lines after which an import stops, unless it has stored more than it rejected (LIM-1).
+/// Each of them costs a write to the quarantine, however short it is.
+const REJECTED_LINES_MAX: u64 = 2_000;
 /// How often a batch is tried while the node is full.
 const TRIES_MAX: usize = 100;
 
@@ -49,6 +52,21 @@ impl Counted {
             self.named.push(RefusedLine { input: line.0, line: line.1, words });
         }
     }
+
+    /// Fails if most lines were rejected. `next` is the input and line to be stored next.
+    fn check_rejected(&self, next: (usize, u64)) -> Result<(), ApiError> {
+        if self.refused <= REJECTED_LINES_MAX.max(self.types.values().sum()) {
+            return Ok(());
+        }
+        let reason = format!(
+            "the import stopped before line {} of input {}: {} lines were rejected, more than were \
+             stored; see the quarantine",
+            next.1,
+            next.0 + 1,
+            self.refused
+        );
+        Err(ApiError::new(ErrorCode::FhirTooLarge, reason))
+    }
 }
 
 /// What a line begins with, whatever else is in it.
@@ -72,13 +90,14 @@ impl Importer {
     /// Stores the lines of an input, and counts them.
     ///
     /// # Errors
-    /// What is not about the lines: they can be sent again.
+    /// When too many lines were rejected, or on a failure after which they can be sent again.
     pub(super) async fn store(
         &self,
         input: usize,
         lines: Vec<Line>,
         counted: &mut Counted,
     ) -> Result<(), ApiError> {
+        counted.check_rejected((input, lines.first().map_or(0, |line| line.number)))?;
         let mut sound = Vec::with_capacity(lines.len());
         for line in lines {
             match serde_json::from_slice::<Head>(&line.text) {

@@ -71,3 +71,13 @@ async fn every_imported_line_is_stored_or_quarantined_loss_1() {
     assert_eq!((answer.at("/output/0/count"), answer.at("/error/0/count")), (&json!(2), &json!(2)));
     assert_eq!(node.get("/api/v1/quarantine").await.expect(200).list("/items").len(), 2);
 }
+
+#[tokio::test]
+async fn an_import_of_mostly_invalid_lines_stops_lim_1() {
+    let node = Node::new().await;
+    let headers = with(&[("content-type", "application/fhir+ndjson")]);
+    let body = "{}\n".repeat(100_000);
+    let answer = node.send("POST", "/fhir/$import", &headers, body).await.expect(413);
+    let issue = answer.at("/issue/0").to_string();
+    assert!(issue.contains("stopped before line 2501 of input 1"), "{issue}");
+}
