@@ -4,6 +4,7 @@
 //! | format | mark | checked in |
 //! |---|---|---|
 //! | HL7 v2 | MSH-11 | `schema_hl7::typed` |
+//! | HL7 v2 | specimen role | `check_specimens` |
 //! | X12 | ISA15 | `schema_x12::test_interchanges` |
 //! | FHIR | `HTEST` in `meta.security` or `meta.tag` | `check_resource`, `check_bundle` |
 //! | C-CDA, tables | `HTEST` as confidentiality code, or in a mapped resource | `Screen` |
@@ -13,6 +14,7 @@
 
 use schema_drafts::{Format, LeftOut, Part};
 use schema_fhir::{FhirError, Resource};
+use schema_hl7::{Hl7Error, Message};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, SourceId};
 use serde_json::Value;
@@ -27,6 +29,9 @@ const ACT_REASON: [&str; 3] = [
     "http://hl7.org/fhir/v3/ActReason",
     "urn:oid:2.16.840.1.113883.5.8",
 ];
+/// The roles of HL7 table 0369 that are not a patient's specimen: blind sample, calibrator,
+/// electronic control, proficiency tests, control, replicate as a control, verifying calibrator.
+const CONTROL_ROLES: [&str; 8] = ["B", "C", "E", "F", "O", "Q", "R", "V"];
 const MARKED: &str = "the input is marked as test data and is not recorded";
 
 fn rejection(place: &str, reason: &str) -> FhirError {
@@ -42,6 +47,38 @@ pub async fn check_source(gateway: &Gateway, source: &SourceId) -> Result<(), Ap
     if knowledge.sources.get(source.as_str()).is_some_and(|record| record.profile.is_test) {
         let reason = "the source is configured as a test system; its input is not recorded";
         return Err(rejection("", reason).into());
+    }
+    Ok(())
+}
+
+/// Rejects an HL7 v2 message with a control specimen (SPM-11, OBR-15.7, SAC-6.7).
+///
+/// # Errors
+/// `MED-HL7-014`.
+pub(crate) fn check_specimens(message: &Message) -> Result<(), Hl7Error> {
+    let is_control = |code: String, system: String| {
+        // A local code system may use these letters differently.
+        CONTROL_ROLES.contains(&code.trim().to_ascii_uppercase().as_str())
+            && (system.is_empty() || system.contains("0369") || code == "Q")
+    };
+    for segment in message.segments() {
+        let field = match segment.name().as_str() {
+            "SPM" => 11,
+            "OBR" => 15,
+            "SAC" => 6,
+            _ => continue,
+        };
+        for role in segment.field(field).repetitions() {
+            let part = |number: usize| match field {
+                11 => role.component(number).value(),
+                _ => role.component(7).subcomponent(number).value(),
+            };
+            if is_control(part(1), part(3)) || is_control(part(4), part(6)) {
+                let reason = "the specimen is a control or calibrator; the message is not recorded";
+                let position = segment.position().with_field(field);
+                return Err(Hl7Error::new(ErrorCode::Hl7NotProduction, position, reason));
+            }
+        }
     }
     Ok(())
 }

@@ -33,6 +33,8 @@ use crate::limits::CONTROL_ID_BYTES_MAX;
 use crate::message::{FieldPart, Message, Segment};
 use crate::time::{SourceZone, TimeValue, parse_time_before, parse_time_in};
 
+pub use result_name::Collection;
+
 /// What the decoder must know beside the message; everything here is data (TIME-1).
 #[derive(Debug, Clone)]
 pub struct DecodeContext {
@@ -133,6 +135,8 @@ pub struct Results {
     pub visit: VisitName,
     /// Other names that earlier messages may have given to the same results.
     pub other_names: BTreeMap<ObservationId, Vec<ObservationId>>,
+    /// What distinguishes results from those of other collections under the same order number.
+    pub collections: BTreeMap<ObservationId, Collection>,
     /// Results that are confirmed without being sent again (status `U`): the value is the one
     /// known.
     pub confirmed: Vec<ObservationId>,

@@ -125,6 +125,15 @@ impl<'m> Making<'_, 'm> {
                 let value = decimal(&money.subcomponent(1).value())?;
                 value.and_then(|value| compact(json!({ "value": value, "currency": currency })))
             }
+            Amount::Negative(amount) => self.amount(found, amount, scope)?.map(|mut amount| {
+                // A value that is negative already does not parse with a second sign.
+                if let Some(value) = amount.get_mut("value")
+                    && let Ok(negative) = format!("-{value}").parse()
+                {
+                    *value = Value::Number(negative);
+                }
+                amount
+            }),
             Amount::Decimal => decimal(&found.plain())?.map(Value::Number),
             Amount::Count => {
                 let number = found.plain().split('.').next().unwrap_or_default().parse::<u32>();

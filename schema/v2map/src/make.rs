@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use schema_drafts::{DraftName, link};
 use schema_hl7::message::Segment;
-use schema_hl7::{Hl7Error, MessagePosition};
+use schema_hl7::{Hl7Error, MessagePosition, SegmentName};
 use schema_types::phi::Phi;
 use serde_json::{Map, Value, json};
 
@@ -19,8 +19,11 @@ use crate::rule::{Kind, Path, Rule, Source};
 use crate::scope::{Index, Narrowed, Notes, Scope, groups_of, index_of, notes_of};
 use crate::words::Words;
 
-/// The type of maps that say what no resource is made of.
+/// The type of maps for segments that make no resource. Their message is also quarantined.
 const NOTHING: &str = "none";
+
+/// Segments that can repeat, but of which a resource holds only the first.
+const FIRST_ONLY: [&str; 6] = ["BPO", "ODS", "PR1", "RQD", "RXR", "TQ1"];
 
 /// How much a value says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +58,7 @@ pub(crate) struct Making<'r, 'm> {
     around: Vec<Index<'m>>,
     groups: Vec<Group<'r, 'm>>,
     warnings: RefCell<Vec<Hl7Error>>,
+    read: BTreeSet<(SegmentName, usize)>,
 }
 
 impl Maps {
@@ -67,15 +71,18 @@ impl Maps {
         segments: &[Segment<'_>],
         words: &dyn Words,
     ) -> Mapped {
-        let (around, groups) = (Vec::new(), Vec::new());
+        let (around, groups, read) = (Vec::new(), Vec::new(), BTreeSet::new());
         let (notes, warnings) = (notes_of(segments), RefCell::default());
-        let mut making = Making { maps: self, words, trigger, notes, around, groups, warnings };
+        let mut making =
+            Making { maps: self, words, trigger, notes, around, groups, warnings, read };
         for map in self.of(message_type, trigger) {
             making.open(map, segments);
         }
         let resources = making.groups.iter().map(|group| making.resource(group, group.map));
         let resources = resources.collect();
-        Mapped { resources, warnings: making.warnings.into_inner() }
+        let read = making.read_by_rules(segments);
+        making.read.extend(read);
+        Mapped { resources, warnings: making.warnings.into_inner(), read: making.read }
     }
 }
 
@@ -107,9 +114,12 @@ impl<'r, 'm> Making<'r, 'm> {
             if !map.when.is_empty() && !map.when.iter().any(is_made) {
                 continue;
             }
+            let opening = map.begins.iter().filter_map(|name| group.index.get(name)?.first());
+            let opening: Vec<_> = opening.map(|one| (one.name(), one.sequence())).collect();
             if map.resource_type == NOTHING {
-                let reason = "nothing of this segment is kept in the record";
-                self.warn(Hl7Error::understood(opens.position(), reason));
+                self.read.extend(opening);
+                let reason = "no map stores this segment; it is left out";
+                self.warn(Hl7Error::data_type(opens.position(), reason));
                 continue;
             }
             let names = self.names(map, &scope);
@@ -121,8 +131,36 @@ impl<'r, 'm> Making<'r, 'm> {
             });
             group.names = names.collect();
             used.extend(group.names.iter().cloned());
+            self.read.extend(opening);
             self.groups.push(group);
         }
+    }
+
+    /// The segments from which the rules of the groups take values.
+    fn read_by_rules(&self, segments: &[Segment<'m>]) -> BTreeSet<(SegmentName, usize)> {
+        let mut read = BTreeSet::new();
+        for group in &self.groups {
+            let scope = self.scope(group);
+            group.map.root.each_rule(&mut |rule| {
+                let paths = if let Source::Path(path) = &rule.source {
+                    std::slice::from_ref(path)
+                } else if let Source::Joined(paths) = &rule.source {
+                    paths.as_slice()
+                } else {
+                    return;
+                };
+                if scope.holds(&rule.conditions) {
+                    let found = paths.iter().flat_map(|path| scope.segments(path));
+                    read.extend(found.map(|one| (one.name(), one.sequence())));
+                }
+            });
+        }
+        for (before, one) in segments.iter().zip(segments.iter().skip(1)) {
+            if before.name() == one.name() && FIRST_ONLY.contains(&one.name().as_str()) {
+                read.remove(&(one.name(), one.sequence()));
+            }
+        }
+        read
     }
 
     fn scope<'s>(&'s self, group: &'s Group<'r, 'm>) -> Scope<'s, 'm> {
@@ -203,7 +241,6 @@ impl<'r, 'm> Making<'r, 'm> {
                 "I13" => Action::Change,
                 _ => Action::Other,
             },
-            "FT1" if code("FT1", 6) == "CD" => Action::Other,
             "FT1" => Action::Create,
             "PR1" => Action::from_code(&code("PR1", 20), Action::Other),
             name @ ("PRB" | "GOL") => Action::from_code(&code(name, 1), Action::Other),

@@ -124,6 +124,8 @@ pub(crate) enum Amount {
         unit: Option<Path>,
     },
     Money,
+    /// A quantity or money with a negative value, whichever sign the sender wrote.
+    Negative(Box<Self>),
     Decimal,
     /// A whole number above 0.
     Count,
@@ -284,6 +286,10 @@ impl Kind {
             "number" => Self::Number { kind: word() },
             "quantity" => Self::Amount(Amount::Quantity { unit: path(&word())? }),
             "money" => Self::Amount(Amount::Money),
+            "negative-quantity" => {
+                Self::Amount(Amount::Negative(Box::new(Amount::Quantity { unit: None })))
+            }
+            "negative-money" => Self::Amount(Amount::Negative(Box::new(Amount::Money))),
             "decimal" => Self::Amount(Amount::Decimal),
             "count" => Self::Amount(Amount::Count),
             "minutes" => Self::Amount(Amount::Minutes { unit: path(&word())? }),

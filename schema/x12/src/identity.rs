@@ -78,6 +78,68 @@ fn share_service(one: &Value, other: &Value) -> bool {
     one.is_empty() || other.is_empty() || is_shared
 }
 
+/// The sorted values that `pointers` select in each element of a list.
+fn rows(resource: &Value, name: &str, pointers: &[&str]) -> Vec<Vec<String>> {
+    let cell = |one: &Value, pointer: &str| match one.pointer(pointer) {
+        // `1` and `1.00` are equal.
+        Some(Value::Number(number)) => number.as_f64().unwrap_or_default().to_string(),
+        Some(value) => value.to_string(),
+        None => String::new(),
+    };
+    let row = |one: &Value| pointers.iter().map(|pointer| cell(one, pointer)).collect();
+    let mut rows: Vec<Vec<String>> = list(resource, name).iter().map(row).collect();
+    rows.sort();
+    rows
+}
+
+fn has_same_rows(one: &Value, other: &Value, name: &str, pointers: &[&str]) -> bool {
+    rows(one, name, pointers) == rows(other, name, pointers)
+}
+
+/// Whether the lines have the same procedure codes and modifiers.
+fn has_same_codes(one: &Value, other: &Value) -> bool {
+    let pointers = [
+        "/productOrService/coding/0/code",
+        "/modifier/0/coding/0/code",
+        "/modifier/1/coding/0/code",
+        "/modifier/2/coding/0/code",
+        "/modifier/3/coding/0/code",
+    ];
+    has_same_rows(one, other, "item", &pointers)
+}
+
+/// Whether two claims bill the same services, drugs and teeth, by the same providers at one place.
+fn has_same_services(one: &Value, other: &Value) -> bool {
+    let line = ["/revenue", "/detail", "/bodySite", "/subSite", "/locationCodeableConcept"];
+    has_same_codes(one, other)
+        && has_same_rows(one, other, "item", &line)
+        && has_same_rows(one, other, "careTeam", &["/role", "/provider/reference"])
+        && text(one, "/facility/reference") == text(other, "/facility/reference")
+}
+
+/// Whether an original claim is a stored claim again. If it differs in anything that is billed, it
+/// may be a second service on the same day.
+fn is_repeat(sent: &Value, stored: &Value) -> bool {
+    if sent["use"] == "preauthorization" {
+        // The response to a request restates it in part.
+        return share_service(sent, stored);
+    }
+    // An original that arrives after its replacement or void changes nothing.
+    let is_superseded =
+        !list(stored, "related").is_empty() && text(sent, "/created") < text(stored, "/created");
+    let line = [
+        "/productOrService/coding/0/code",
+        "/servicedDate",
+        "/servicedPeriod",
+        "/quantity/value",
+        "/net/value",
+    ];
+    let has_same_details = has_same_rows(sent, stored, "item", &line)
+        && has_same_rows(sent, stored, "diagnosis", &["/diagnosisCodeableConcept/coding/0/code"])
+        && has_same_rows(sent, stored, "procedure", &["/procedureCodeableConcept/coding/0/code"]);
+    has_same_services(sent, stored) && (is_superseded || has_same_details)
+}
+
 fn has_same_payer(one: &Value, other: &Value) -> bool {
     text(one, "/insurer/reference") == text(other, "/insurer/reference")
 }
@@ -98,8 +160,7 @@ pub fn same_claim(sent: &Value, stored: &[&Value], answered: &[String]) -> Claim
     });
     let has_same_days = |claim: &Value| service_days(claim) == service_days(sent);
     if list(sent, "related").is_empty() {
-        // An original is sent again, with corrections, after the payer has rejected it.
-        let mut same = comparable.filter(|(_, one)| has_same_days(one) && share_service(sent, one));
+        let mut same = comparable.filter(|(_, one)| has_same_days(one) && is_repeat(sent, one));
         return same.next().map_or(ClaimMatch::New, |(at, _)| ClaimMatch::Same(at));
     }
     let numbers = payer_numbers(sent);
@@ -124,7 +185,8 @@ pub fn same_claim(sent: &Value, stored: &[&Value], answered: &[String]) -> Claim
         let overlaps = overlap(sent, claim).unwrap_or(false);
         let has_same_total = claim["total"] == sent["total"];
         let shares = overlaps && share_service(sent, claim);
-        (at, [overlaps, has_same_days(claim), shares, overlaps && has_same_total])
+        let is_equal = overlaps && has_same_services(sent, claim);
+        (at, [overlaps, has_same_days(claim), shares, is_equal, overlaps && has_same_total])
     });
     match best(ranks).as_slice() {
         [] => ClaimMatch::New,
@@ -151,6 +213,7 @@ pub fn answered_claim(response: &Value, stored: &[&Value]) -> Option<usize> {
             claim["patient"]["reference"] == response["patient"]["reference"],
             billed.is_some() && billed == amount(&claim["total"]),
             share_service(response, claim),
+            has_same_codes(response, claim),
         ];
         (at, rank)
     });

@@ -76,6 +76,7 @@ pub(super) async fn holder(
     tenant: &TenantId,
     (resource_type, id): (&str, &str),
 ) -> Result<Option<AddressHolder>, ApiError> {
+    index::check_unshared(snapshot, tenant, (resource_type, id)).await?;
     let Some(owner) = index::owner(snapshot, tenant, resource_type, id).await? else {
         return Ok(None);
     };

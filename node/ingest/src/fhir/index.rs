@@ -4,9 +4,13 @@
 use actors_runtime::{Precondition, SubmitError, query};
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, keys, tuple::TupleReader};
 use bytes::Bytes;
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use schema_wire::journal::StoredResource;
 use serde_json::Value;
+
+use crate::error::ApiError;
+use crate::merged;
 
 /// Bytes of an identifier with its system that stand in a key.
 const IDENTIFIER_BYTES_MAX: usize = 1_024;
@@ -43,6 +47,50 @@ pub(crate) async fn owner(
     let key = std::str::from_utf8(key).map_err(|_| damaged())?;
     let entity = EntityId::new(tenant.clone(), kind, key);
     Ok(Some(ResourceOwner { entity, by_fhir: true }))
+}
+
+/// The records that have a result with an id, if they are not all one patient's; otherwise empty.
+/// Earlier releases gave the HL7 v2 results of patients with the same filler number the same id.
+pub(crate) async fn sharing(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    (resource_type, id): (&str, &str),
+) -> Result<Vec<EntityId>, SubmitError> {
+    let mut current = Vec::new();
+    if resource_type != "Observation" || !id.starts_with("hl7-") {
+        return Ok(current);
+    }
+    let owners = query::resource_owners(snapshot, tenant, resource_type, id).await?;
+    if owners.len() < 2 {
+        return Ok(current);
+    }
+    for owner in owners {
+        let stored = query::resource(snapshot, &owner, resource_type, id, None).await?;
+        current.extend(stored.filter(|one| !one.meta.deleted).map(|_| owner));
+    }
+    let named = owner(snapshot, tenant, resource_type, id).await?;
+    let Some(named) = named else { return Ok(Vec::new()) };
+    let records = merged::records(snapshot, &named.entity).await?;
+    if current.iter().all(|one| records.contains(one)) {
+        current.clear();
+    }
+    Ok(current)
+}
+
+/// Rejects the use of an id that does not identify one patient's result.
+///
+/// # Errors
+/// `MED-PAT-010`, or why the store cannot be read.
+pub(crate) async fn check_unshared(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    key: (&str, &str),
+) -> Result<(), ApiError> {
+    if sharing(snapshot, tenant, key).await?.is_empty() {
+        return Ok(());
+    }
+    let reason = "results of several patients have this id; search with the parameter `patient`";
+    Err(ApiError::new(ErrorCode::ItemConflict, reason).with_status(409))
 }
 
 /// The newest version of a resource with its owner.

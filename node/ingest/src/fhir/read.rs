@@ -129,6 +129,14 @@ pub(crate) async fn read(
         };
         owner = index::owner(&*snapshot, tenant, &key.resource_type, &key.id).await?;
     }
+    if let Some(owner) = &owner
+        && let Err(error) =
+            index::check_unshared(&*snapshot, tenant, (&key.resource_type, &key.id)).await
+    {
+        let place = (owner.entity.clone(), "fhir-read Observation");
+        check_purpose(gateway, caller, place.clone()).await?;
+        return Err(refused(gateway, caller, place, error).await);
+    }
     let former = match (&owner, version) {
         (Some(owner), Some(version)) => {
             versions::former_owner_of(&*snapshot, (&owner.entity, &key), version).await?

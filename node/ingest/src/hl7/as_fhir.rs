@@ -12,17 +12,19 @@
 //! of none | | `item_identity`, `item_codes`, `item_lookup` | which stored item a segment is about
 //! | | `stated` | when a sender stated what a resource says | | `made` | the resources of one step,
 //! until they are written | | `restated` | which stored items an archived message states | |
-//! `older` | the stays that earlier versions took in |
+//! `older` | the stays that earlier versions took in | | `notes` | NTE |
 
 mod datatypes;
 mod directory;
 mod findings;
 mod item_codes;
+mod item_corrections;
 mod item_identity;
 mod item_lookup;
 mod listed;
 mod made;
 mod mapped;
+mod notes;
 mod older;
 mod people;
 mod person;
@@ -36,10 +38,10 @@ mod stay;
 mod tables;
 mod visit;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
-use actors_patient::command::{AdtReport, Command, ObservationReport};
+use actors_patient::command::{AdtReport, Command};
 use actors_patient::{Event, Patient};
 use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
@@ -48,11 +50,10 @@ use futures::FutureExt as _;
 use made::{Draft, Drafts};
 use report::numbered_orders;
 use schema_fhir::render::encounter_id;
+use schema_hl7::Hl7Error;
 use schema_hl7::message::{Message, Segment};
 use schema_hl7::time::SourceZone;
-use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::clinical::{Observation, VisitName};
-use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EncounterId, EntityId, MessageDigest, SourceId};
 use schema_types::patient::PatientState;
 use schema_types::time::Timestamp;
@@ -62,12 +63,14 @@ use visit::VisitWords;
 
 use super::plan::{MessagePlan, PlannedCommand};
 use super::read::ReadableMessage;
+use super::unread_segments::ReadSegments;
 use super::{merged_results, unread_segments};
 use crate::fhir::derived::{self, MadeWrite, Maker};
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::{Caller, Gateway};
 use crate::rehearsal::Rehearser;
 
+pub(super) use item_lookup::conflict;
 pub(super) use made::MadeResource;
 pub use older::{complete_all, complete_stays};
 pub(crate) use restated::stated_items;
@@ -101,6 +104,8 @@ struct ResourceMaker<'a> {
     maker: Maker,
     /// What makes no resource.
     left: Mutex<Vec<Hl7Error>>,
+    /// The segments that are stored or already reported.
+    read: Mutex<ReadSegments>,
     /// Whether nothing is to be stored.
     is_rehearsal: bool,
 }
@@ -118,21 +123,19 @@ pub(super) async fn add_resources(
     let (kind, trigger) = (&*reading.header.message_type, &*reading.header.trigger);
     let is_mapped = at_hand.gateway.limits.hl7_maps.has_work(kind, trigger, &reading.message)
         && (kind != "ADT" || plan.is_by_person);
-    unread_segments::report(at_hand.gateway, (reading, is_mapped), plan);
-    if plan.is_archived && !is_mapped {
-        let position = MessagePosition::segment("MSH", 1).with_field(9);
-        let reason = "messages of this kind are archived; they change no record";
-        let code = ErrorCode::Hl7UnsupportedEvent;
-        plan.left.push(Hl7Error { code, ..Hl7Error::understood(position, reason) });
-    }
+    let maps = &at_hand.gateway.limits.hl7_maps;
+    let is_extra = |one: Segment<'_>| one.is("NTE") || maps.reads_also(kind, one.name());
+    let needs_maps = is_mapped || plan.is_by_person && reading.message.segments().any(is_extra);
     // Both futures are large, and a monitor's values need neither.
     let stored = match merged_results::applies(plan) {
         true => merged_results::locate(at_hand.gateway, plan).boxed().await?,
         false => Vec::new(),
     };
-    if is_mapped || says_more(plan, &people) {
-        make_resources(at_hand, plan, &people, is_mapped).boxed().await?;
-    }
+    let read = match needs_maps || says_more(plan, &people) {
+        true => make_resources(at_hand, plan, &people, needs_maps).boxed().await?,
+        false => ReadSegments::new(),
+    };
+    unread_segments::report(at_hand.gateway, (reading, is_mapped), &read, plan);
     merged_results::route(plan, stored);
     Ok(())
 }
@@ -141,18 +144,15 @@ async fn make_resources(
     at_hand: &MessageAtHand<'_>,
     plan: &mut MessagePlan,
     people: &[Vec<Segment<'_>>],
-    is_mapped: bool,
-) -> Result<(), SubmitError> {
+    needs_maps: bool,
+) -> Result<ReadSegments, SubmitError> {
     let reading = at_hand.reading;
     // A large message takes longer than one version stays readable.
     let snapshot = RenewedSnapshot::begin(&at_hand.gateway.runtime).await?;
     let resources = ResourceMaker::of(at_hand, &snapshot);
     if plan.steps.is_empty() {
         resources.of_directory(reading).await?;
-        plan.left.append(&mut resources.left());
-        return Ok(());
     }
-    let is_only = plan.steps.len() == 1;
     for (index, step) in plan.steps.iter_mut().enumerate() {
         resources.settle_person(step).await?;
         resources.keep_stays_apart(step).await?;
@@ -162,19 +162,19 @@ async fn make_resources(
             step.named.pids.extend(segments.first().map(Segment::sequence));
             resources.of_adt(&step.patient, report, segments).await?
         } else if let Command::RecordObservations(report) = &step.command {
-            let segments = reported(people, report, is_only);
+            let segments = reported(people, &step.named.pids);
             resources.of_results(&step.patient, report, &segments).await?
         } else {
             continue;
         };
-        let drafts = match is_mapped {
+        let drafts = match needs_maps {
             true => resources.of_maps(step, reading, found).await?,
             false => found.0,
         };
         step.writes = resources.writes(&step.patient, drafts).await?;
     }
     plan.left.append(&mut resources.left());
-    Ok(())
+    Ok(resources.read.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// Whether there is more in a message than results of monitors.
@@ -207,18 +207,8 @@ fn people_of(message: &Message) -> Vec<Vec<Segment<'_>>> {
 }
 
 /// The segments of the person whose results these are: one person may have several PID.
-fn reported<'m>(
-    people: &[Vec<Segment<'m>>],
-    report: &ObservationReport,
-    is_only: bool,
-) -> Vec<Segment<'m>> {
-    let positions: BTreeSet<&str> =
-        report.observations.iter().map(|one| one.provenance.position.as_str()).collect();
-    let is_own = |segment: &Segment<'_>| {
-        segment.is("OBX") && positions.contains(format!("OBX-{}", segment.sequence()).as_str())
-    };
-    let theirs = people.iter().filter(|segments| is_only || segments.iter().any(is_own));
-    theirs.flatten().copied().collect()
+fn reported<'m>(people: &[Vec<Segment<'m>>], pids: &[usize]) -> Vec<Segment<'m>> {
+    pids.iter().filter_map(|pid| people.get(pid.checked_sub(1)?)).flatten().copied().collect()
 }
 
 /// The patient as after the message, and the stay that it is about.
@@ -249,6 +239,7 @@ impl<'a> ResourceMaker<'a> {
             },
             maker: Maker::new((gateway, caller), source.clone(), digest, received_at),
             left: Mutex::default(),
+            read: Mutex::default(),
             is_rehearsal,
         }
     }
@@ -331,6 +322,8 @@ impl ResourceMaker<'_> {
     ) -> Result<(Drafts, Option<String>), SubmitError> {
         let command = Command::ApplyAdt(Box::new(report.clone()));
         let Some(known) = self.rehearse(patient, command).await? else {
+            // The whole message is rejected, which is a better reason than any of its segments.
+            self.mark_all_read(segments.iter().map(|one| (one.name(), one.sequence())));
             return Ok((Drafts::new(patient, &[], false), None));
         };
         let KnownThen { state, stays } = known;
@@ -362,41 +355,6 @@ impl ResourceMaker<'_> {
             }
         }
         Ok((drafts, stay.map(|_| format!("Encounter/{shown_as}"))))
-    }
-
-    /// Adds diagnoses, allergies, next of kin and coverage; returns `Encounter.diagnosis`.
-    async fn add_findings(
-        &self,
-        drafts: &mut Drafts,
-        segments: &[Segment<'_>],
-        stay: &str,
-    ) -> Result<Vec<Value>, SubmitError> {
-        let mut diagnoses = Vec::new();
-        for segment in segments {
-            let (made, role) = match segment.name().as_str() {
-                "DG1" => self
-                    .mapping
-                    .diagnosis(segment, stay)
-                    .map(|one| (one.condition, one.role))
-                    .unzip(),
-                "AL1" => (self.mapping.allergy(segment), None),
-                "IAM" => (self.mapping.allergy_action(segment), None),
-                "NK1" => (self.mapping.related_person(segment), None),
-                "IN1" => (self.mapping.coverage(segment, drafts.items.patient().key()), None),
-                _ => continue,
-            };
-            let Some(made) = made else {
-                self.leave(findings::unreadable(segment));
-                continue;
-            };
-            let id = drafts.add(self, made.at(segment)).await?;
-            if let (Some(id), Some(Value::Object(mut entry))) = (id, role) {
-                let reference = json!({ "reference": format!("Condition/{id}") });
-                entry.shift_insert(0, "condition".to_owned(), reference);
-                diagnoses.extend(datatypes::compact(Value::Object(entry)));
-            }
-        }
-        Ok(diagnoses)
     }
 
     /// The Encounter of a stay, with what was written of it before.

@@ -16,8 +16,11 @@ use schema_types::patient::{DemographicsPatch, FieldUpdate, Identifier};
 use schema_types::time::Timestamp;
 use schema_wire::journal::StoredBody;
 
+use super::collections::assign_ids;
 use super::failure::MessageFailure;
 use super::limits::IDENTIFIER_BYTES_MAX;
+use super::merge_check;
+use crate::fhir::claim::{CreateClaim, number_claims};
 use crate::fhir::derived::MadeWrite;
 use crate::identity::{Description, PatientResolver, ResolvedPatient};
 
@@ -57,6 +60,8 @@ pub(super) struct MessagePlan {
     pub(super) is_by_person: bool,
     /// Records that one message calls one person: somebody has to look.
     pub(super) suspects: Vec<(EntityId, EntityId)>,
+    /// The claims of new records on their numbers.
+    pub(super) claims: BTreeMap<EntityId, Vec<CreateClaim>>,
     /// What of the message makes no resource.
     pub(super) left: Vec<Hl7Error>,
 }
@@ -141,6 +146,11 @@ impl Planner<'_> {
         })?;
         let pairs = found.others.iter().map(|other| (found.patient.clone(), other.clone()));
         self.plan.suspects.extend(pairs);
+        if !found.is_known {
+            let PatientResolver { gateway, snapshot, .. } = self.resolver;
+            let claims = Box::pin(number_claims(gateway, snapshot, &person.numbers)).await?;
+            self.plan.claims.insert(found.patient.clone(), claims);
+        }
         Ok(found)
     }
 
@@ -224,6 +234,7 @@ impl Planner<'_> {
             self.find(&survivor, Intent::Update).await?,
             self.find(&retired, Intent::Reference).await?,
         );
+        merge_check::check(&self.resolver, (&kept, &gone), (&retired, is_renumbering)).await?;
         let stated_at = survivor.stated_at;
         let patch = self.patch(survivor.patch, &kept);
         if is_renumbering && !kept.is_known && gone.is_known {
@@ -251,9 +262,13 @@ impl Planner<'_> {
     }
 
     /// The results of one person.
-    async fn results(&mut self, results: Results) -> Result<(), MessageFailure> {
+    async fn results(&mut self, mut results: Results) -> Result<(), MessageFailure> {
         check_identifiers(&results.patient.patch.identifiers, "PID", 3)?;
         let found = self.find(&results.patient, Intent::Reference).await?;
+        if !results.collections.is_empty() {
+            let assigned = assign_ids(self.resolver.gateway, &found.patient, &mut results);
+            self.plan.left.extend(Box::pin(assigned).await?);
+        }
         let names =
             ResultsNames { confirmed: &results.confirmed, other_names: &results.other_names };
         let observations = self.confirmed(&found.patient, results.observations, &names).await?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use schema_hl7::charset::Charset;
 use schema_hl7::message::Segment;
 use schema_hl7::time::SourceZone;
-use schema_hl7::typed::decode_under;
+use schema_hl7::typed::{AuthorityNames, decode_under};
 use schema_hl7::{
     DecodeContext, DecodedMessage, Header, Hl7Error, Message, MessageContent, MessagePosition,
     PatientIdentity,
@@ -18,7 +18,7 @@ use schema_types::time::Timestamp;
 
 use super::failure::MessageFailure;
 use crate::gateway::Gateway;
-use crate::identity::Knowledge;
+use crate::identity::{AUTHORITY_NAMES_MAX, Knowledge};
 
 /// A message that can be read, and how.
 pub(super) struct ReadableMessage {
@@ -83,11 +83,26 @@ impl ReadableMessage {
         let mut header = self.header.clone();
         if gateway.limits.accepts_test_data {
             header.processing_id.clear();
+        } else {
+            crate::test_data::check_specimens(&self.message)?;
         }
         let is_result = |obx: &Segment<'_>| !maps.is_no_result(kind, obx);
         let mut decoded = decode_under(header, &self.message, &context, &is_result)?;
         self.separate_authorities(&mut decoded);
         Ok(decoded)
+    }
+
+    /// The known authorities with those that this message links, which apply to it too.
+    pub(super) fn knowledge_with(&self, linked: &[AuthorityNames]) -> Arc<Knowledge> {
+        let mut knowledge = Arc::clone(&self.knowledge);
+        for names in linked {
+            let learned = knowledge.authorities.learned(names, &self.header.sending_facility);
+            let has_room = knowledge.authorities.len() < AUTHORITY_NAMES_MAX;
+            if let Some((name, root)) = learned.filter(|_| has_room) {
+                Arc::make_mut(&mut knowledge).authorities.insert(name, root);
+            }
+        }
+        knowledge
     }
 
     /// Names an authority by its universal id where its namespace stands for another authority

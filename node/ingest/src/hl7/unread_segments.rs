@@ -1,34 +1,100 @@
-//! Segments with clinical content that nothing stores where they stand. The message is accepted
-//! with a warning and is also quarantined (LOSS-1).
+//! Segments with content that nothing stores where they stand. The message is accepted with a
+//! warning and is also quarantined (LOSS-1). Whatever stores a segment records that it has read it;
+//! every other segment is reported unless this module exempts it.
 
-use schema_hl7::Hl7Error;
+use std::collections::BTreeSet;
+
+use schema_hl7::message::{Message, Segment};
+use schema_hl7::{Hl7Error, MessagePosition, SegmentName};
+use schema_types::error_code::ErrorCode;
 
 use super::plan::MessagePlan;
 use super::read::ReadableMessage;
 use crate::gateway::Gateway;
 
+/// Segments that describe only the message itself.
+const ENVELOPE: [&str; 6] = ["MSH", "SFT", "UAC", "EVN", "MSA", "ERR"];
+/// Segments that the decoder and the visit are read from.
+const DECODED: [&str; 6] = ["PID", "PV1", "PV2", "MRG", "ARV", "ORC"];
+/// Segments with administrative details of another segment. Like unmapped fields, they may remain
+/// only in the archived message.
+const DETAILS: [&str; 22] = [
+    "PD1", "ROL", "PRT", "PRD", "CTD", "IN2", "IN3", "TQ2", "IPC", "BLG", "CTI", "SAC", "INV",
+    "TCD", "SID", "RGS", "NPU", "QRD", "QRF", "QAK", "MFI", "MFE",
+];
+
+/// Segments by name and sequence number.
+pub(super) type ReadSegments = BTreeSet<(SegmentName, usize)>;
+
 /// Adds a warning for each such segment. `is_mapped`: the maps apply to the message.
 pub(super) fn report(
     gateway: &Gateway,
     (reading, is_mapped): (&ReadableMessage, bool),
+    read: &ReadSegments,
     plan: &mut MessagePlan,
 ) {
-    if plan.steps.is_empty() {
+    let (maps, header) = (&gateway.limits.hl7_maps, &reading.header);
+    let kind = &*header.message_type;
+    let is_in = |names: &[&str], segment: &Segment<'_>| names.iter().any(|name| segment.is(name));
+    if plan.is_archived && !is_mapped {
+        if reading.message.segments().any(|segment| !is_in(&ENVELOPE, &segment)) {
+            let position = MessagePosition::segment("MSH", 1).with_field(9);
+            let reason = "the message names no patient, and no map stores its content";
+            plan.left.push(Hl7Error {
+                code: ErrorCode::Hl7UnsupportedEvent,
+                ..Hl7Error::data_type(position, reason)
+            });
+        }
         return;
     }
-    let (maps, kind) = (&gateway.limits.hl7_maps, &*reading.header.message_type);
-    let is_adt_event = kind == "ADT" && plan.is_by_person;
+    let (mut previous, mut is_behind_pid) = (None, false);
+    // In these an OBR only identifies the order of a report, document or charge.
+    let refers_to_orders = matches!(kind, "ORU" | "OUL" | "REF" | "MDM" | "DFT");
+    let answered = if refers_to_orders { BTreeSet::new() } else { answered(&reading.message) };
     for segment in reading.message.segments() {
-        let is_read = || is_adt_event || is_mapped && maps.reads_also(kind, segment.name());
-        let reason = if segment.is("ADD") {
-            "the continuation (ADD) is not stored; expected it within the preceding segment"
-        } else if (segment.is("AL1") || segment.is("IAM")) && !is_read() {
-            "allergies are not stored from messages of this kind"
-        } else if segment.is("PR1") && !is_mapped {
-            "procedures are not stored from messages of this kind"
-        } else {
+        let name = segment.name();
+        let is_repeat = previous.replace(name) == Some(name);
+        is_behind_pid |= segment.is("PID");
+        let is_exempt = match name.as_str() {
+            "OBX" => plan.is_by_person && is_behind_pid && !maps.is_no_result(kind, &segment),
+            "OBR" => refers_to_orders || answered.contains(&segment.sequence()),
+            "TQ1" => !is_repeat,
+            // The meaning of a Z segment is known only to a site's own map.
+            name if name.starts_with('Z') => true,
+            _ => [&ENVELOPE[..], &DECODED, &DETAILS].iter().any(|names| is_in(names, &segment)),
+        };
+        if is_exempt || read.contains(&(name, segment.sequence())) || is_empty(&segment) {
             continue;
+        }
+        let reason = match segment.is("ADD") {
+            true => {
+                "the continuation (ADD) is not stored; expected it within the preceding segment"
+            }
+            false => "this segment is not stored at this position in a message of this type",
         };
         Hl7Error::data_type(segment.position(), reason).add_to(&mut plan.left);
     }
+}
+
+/// The sequence numbers of the OBR segments that have results.
+fn answered(message: &Message) -> BTreeSet<usize> {
+    let (mut answered, mut order) = (BTreeSet::new(), None);
+    for segment in message.segments() {
+        if segment.is("OBR") {
+            order = Some(segment.sequence());
+        } else if segment.is("OBX") {
+            answered.extend(order);
+        }
+    }
+    answered
+}
+
+/// Whether a segment has nothing but delimiters, nulls and a set id.
+fn is_empty(segment: &Segment<'_>) -> bool {
+    let content = segment.raw().get(4..).unwrap_or_default();
+    let content = match segment.is("ADD") {
+        true => content,
+        false => content.strip_prefix(&segment.sequence().to_string()).unwrap_or(content),
+    };
+    !content.chars().any(char::is_alphanumeric)
 }

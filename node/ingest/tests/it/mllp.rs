@@ -2,6 +2,7 @@
 
 mod answers;
 mod bytes;
+mod collections;
 mod corpus;
 mod dealings;
 mod expected;
@@ -11,6 +12,7 @@ mod orders;
 mod oversize;
 mod quarantine;
 mod queries;
+mod segments;
 mod stream;
 mod trouble;
 mod world;

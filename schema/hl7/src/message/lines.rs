@@ -84,10 +84,16 @@ fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Erro
         } else if line.is_inner || is_in_text(&joined, found.segments.last(), fields) {
             joined.extend(std::iter::repeat_n('\n', line.blank + 1));
         } else if !line.text.contains([char::from(separator), '^']) {
-            found.warn(number, "a line that belongs to no segment was left out");
+            if line.text.contains(char::is_alphanumeric) {
+                // This code quarantines the message (LOSS-1).
+                found.warn(ErrorCode::Hl7DataType, number, "text outside a segment was left out");
+            } else {
+                found.warn(ErrorCode::Hl7Segment, number, "a line without text was left out");
+            }
             continue;
         } else {
-            found.warn(number, "a segment was broken over lines and was joined");
+            let reason = "a segment was broken over lines and was joined";
+            found.warn(ErrorCode::Hl7Segment, number, reason);
         }
         joined.push_str(line.text);
         fields += line.text.bytes().filter(|byte| *byte == separator).count();
@@ -101,10 +107,10 @@ fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Erro
 
 impl SegmentLines {
     /// Says each thing once, at its first place.
-    fn warn(&mut self, line: usize, reason: &'static str) {
+    fn warn(&mut self, code: ErrorCode, line: usize, reason: &'static str) {
         if self.warnings.iter().all(|warning| warning.reason != reason) {
             let position = MessagePosition::line(line);
-            self.warnings.push(Hl7Error::new(ErrorCode::Hl7Segment, position, reason));
+            self.warnings.push(Hl7Error::new(code, position, reason));
         }
     }
 }

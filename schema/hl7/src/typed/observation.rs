@@ -18,6 +18,7 @@ use super::{Decoder, MessageContent, Results};
 use crate::error::{Hl7Error, MessagePosition};
 use crate::limits::NOTE_CHARACTERS_MAX;
 use crate::message::{FieldPart, Segment};
+use crate::time::{TimeValue, parse_time_before};
 
 /// LOINC: vital signs panel.
 const VITAL_SIGNS_PANEL: &str = "85353-1";
@@ -45,6 +46,8 @@ pub(super) struct ResultContext<'m> {
     visit: VisitName,
     common_order: Option<Segment<'m>>,
     request: Option<Segment<'m>>,
+    /// OBR-7 of `request`.
+    collected_at: Option<Timestamp>,
     order: ResultOrder,
     request_index: usize,
     is_vital_signs_panel: bool,
@@ -76,12 +79,14 @@ impl<'m> Decoder<'m> {
             let pv1 = behind.iter().find(|segment| segment.is("PV1"));
             let patient = self.identity(pid, pv1, stated_at)?;
             let scope = self.observe(Some(pid), behind);
-            let ResultContext { found, other_names, confirmed, visit, encounter, .. } = scope;
+            let ResultContext { found, other_names, confirmed, visit, encounter, names, .. } =
+                scope;
             let results = Results {
                 patient,
                 observations: found,
                 visit,
                 other_names,
+                collections: names.collections,
                 confirmed,
                 labels: self.labels(),
                 encounter,
@@ -109,6 +114,9 @@ impl<'m> Decoder<'m> {
         let mut scope = ResultContext::default();
         scope.count(segments);
         for segment in segments {
+            if !segment.is_attached() && !segment.is("OBX") {
+                scope.forget_last();
+            }
             match segment.name().as_str() {
                 "PV1" => {
                     let named = pid.and_then(|pid| self.encounter(pid, segment));
@@ -119,11 +127,15 @@ impl<'m> Decoder<'m> {
                 }
                 "ORC" if self.header.has_orders_behind() => scope.number_request(segment),
                 "ORC" => scope.common_order = Some(*segment),
-                "OBR" => scope.begin_request(*segment),
+                "OBR" => {
+                    scope.begin_request(*segment);
+                    scope.collected_at = self.collected_at(segment);
+                }
                 // These have no OBR: the number of their ORC is that of the results.
                 "RXA" | "RXD" | "RXE" | "RXG" | "RXO" => scope.begin_medication(),
                 "OBX" if self.is_about_device(segment, &mut scope) => {}
                 "OBX" if (self.is_result)(segment) => self.observation(segment, &mut scope),
+                "OBX" => scope.forget_last(),
                 "PRT" => self.add_participant(segment, scope.last_found()),
                 "NTE" => self.add_note(segment, scope.last_found()),
                 _ => {}
@@ -149,6 +161,7 @@ impl<'m> Decoder<'m> {
     }
 
     fn observation(&self, obx: &Segment<'m>, scope: &mut ResultContext<'m>) {
+        scope.forget_last();
         let at = obx.position();
         let codes = triplets(&obx.field(3).repetition(1));
         let code = match code_of(obx, &codes, scope.request.as_ref()) {
@@ -156,7 +169,7 @@ impl<'m> Decoder<'m> {
             Err(missing) => return self.warn(missing),
         };
         let measure = measure_of(&codes);
-        let effective_at = self.effective_at(obx, scope);
+        let (effective_at, is_time_stated) = self.effective_at(obx, scope);
         let (status, says) = self.status(&obx.field(11), at);
         let details = self.details(obx);
         let said = ValueContext { obx, measure, codes: &codes, range: &details.reference_range };
@@ -175,6 +188,9 @@ impl<'m> Decoder<'m> {
                 repetition: index + 1,
                 effective_at,
                 is_series: category == VITAL_SIGNS || scope.is_repeated(obx),
+                collected_at: scope.collected_at,
+                is_time_stated,
+                is_report_corrected: scope.request.is_some_and(|obr| obr.field(25).value() == "C"),
             };
             let (id, others) = scope.names.give(self, &scope.order, &named);
             if is_confirmation {
@@ -214,14 +230,22 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// OBX-14, else OBR-7, else OBR-22, else MSH-7.
-    fn effective_at(&self, obx: &Segment<'_>, scope: &ResultContext<'_>) -> Timestamp {
-        let of_request = || {
-            let obr = scope.request.as_ref()?;
-            [7, 22].into_iter().find_map(|field| self.time(obr, field))
-        };
-        let stated = self.time(obx, 14).or_else(of_request).or(self.sent_at);
-        stated.unwrap_or(self.context.received_at)
+    /// OBR-7. An unreadable one is reported only if a result depends on it.
+    fn collected_at(&self, obr: &Segment<'_>) -> Option<Timestamp> {
+        let text = obr.field(7).repetition(1).component(1).value();
+        let limit = self.sent_at.unwrap_or(self.context.received_at);
+        match parse_time_before(&text, &self.zone, limit) {
+            TimeValue::Time(time) => Some(time.at),
+            TimeValue::Unknown | TimeValue::Unreadable(_) => None,
+        }
+    }
+
+    /// OBX-14, else OBR-7, else OBR-22, else MSH-7; and whether it is one of the first two.
+    fn effective_at(&self, obx: &Segment<'_>, scope: &ResultContext<'_>) -> (Timestamp, bool) {
+        let of_request = |field: usize| self.time(scope.request.as_ref()?, field);
+        let stated = self.time(obx, 14).or_else(|| of_request(7));
+        let at = stated.or_else(|| of_request(22)).or(self.sent_at);
+        (at.unwrap_or(self.context.received_at), stated.is_some())
     }
 
     /// HL7 table 0085. Another status costs itself: such a result is not known to be final.
@@ -319,6 +343,7 @@ impl Results {
     fn extend(&mut self, more: Self) {
         self.observations.extend(more.observations);
         self.other_names.extend(more.other_names);
+        self.collections.extend(more.collections);
         self.confirmed.extend(more.confirmed);
         self.encounter = self.encounter.take().or(more.encounter);
         self.pids.extend(more.pids);
@@ -341,7 +366,7 @@ impl<'m> ResultContext<'m> {
     fn begin_medication(&mut self) {
         let Some(common) = self.common_order.take() else { return };
         self.request_index += 1;
-        (self.latest, self.request) = (0, None);
+        (self.latest, self.request, self.collected_at) = (0, None, None);
         // Registries write 9999 for what nobody numbered.
         let is_numbered = common.field(3).component(1).value() != "9999";
         let numbered = || ResultOrder::of(&common, None, self.request_index);

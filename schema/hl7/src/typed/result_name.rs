@@ -1,11 +1,13 @@
 //! The name of a result: the sender's order, the code and the sub-id. By it a later message finds
-//! what it corrects, takes back or confirms. The time is a value of the result, not its name,
-//! except where one order reports the same again and again, as monitors do.
+//! what it corrects, takes back or confirms. The time is not part of the name, because it can be
+//! corrected, except in a series such as a monitor's. Results of further collections under the same
+//! order number take consecutive ids ([`Collection`]).
 
 use std::collections::BTreeMap;
 
 use schema_types::clinical::Code;
 use schema_types::ids::{MessageDigest, ObservationId};
+use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
 
 use super::Decoder;
@@ -49,6 +51,39 @@ pub(super) struct ResultKey<'a> {
     pub(super) effective_at: Timestamp,
     /// Whether the order reports this again and again, each time with a time of its own.
     pub(super) is_series: bool,
+    /// The collection time of the order (OBR-7).
+    pub(super) collected_at: Option<Timestamp>,
+    /// Whether `effective_at` is from OBX-14 or OBR-7.
+    pub(super) is_time_stated: bool,
+    /// Whether the status of the report (OBR-25) is `C`.
+    pub(super) is_report_corrected: bool,
+}
+
+/// What distinguishes a result from those of other collections under the same order number.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Collection {
+    /// The collection time of the order (OBR-7).
+    pub collected_at: Option<Timestamp>,
+    /// Whether the time of the result is from OBX-14 or OBR-7, rather than that of the report.
+    pub is_time_stated: bool,
+    /// Whether the status of the report (OBR-25) is `C`.
+    pub is_report_corrected: bool,
+    /// Whether the order has a filler number.
+    pub has_filler_number: bool,
+    /// The name of the result, followed by its other names.
+    names: Phi<Vec<String>>,
+    /// The id that the first releases gave it.
+    former: ObservationId,
+}
+
+impl Collection {
+    /// The id of the result at `position` (from 0) among those with this name, followed by the
+    /// other ids that earlier messages may have given it.
+    #[must_use]
+    pub fn ids(&self, position: usize) -> Vec<ObservationId> {
+        let ids = self.names.expose().iter().map(|name| id_of(name, position + 1));
+        ids.chain((position == 0).then(|| self.former.clone())).collect()
+    }
 }
 
 /// The names given in one message.
@@ -56,6 +91,8 @@ pub(super) struct ResultKey<'a> {
 pub(super) struct ResultNames {
     /// How often a name was used.
     used: BTreeMap<String, usize>,
+    /// Of the results that have an order number and are not part of a series.
+    pub(super) collections: BTreeMap<ObservationId, Collection>,
 }
 
 impl ResultNames {
@@ -94,9 +131,21 @@ impl ResultNames {
             others.retain(|other| other.ends_with(&format!("\n{at}")));
         }
         others.retain(|other| *other != own);
-        let mut others: Vec<ObservationId> = others.iter().map(|text| id_of(text, 1)).collect();
-        others.push(hashed(&former));
-        (self.hashed(&own), others)
+        let (id, former) = (self.hashed(&own), hashed(&former));
+        let other_ids = others.iter().map(|text| id_of(text, 1)).chain([former.clone()]).collect();
+        if !named.is_series {
+            others.insert(0, own);
+            let collection = Collection {
+                collected_at: named.collected_at,
+                is_time_stated: named.is_time_stated,
+                is_report_corrected: named.is_report_corrected,
+                has_filler_number: number.starts_with('F'),
+                names: Phi::new(others),
+                former,
+            };
+            self.collections.insert(id.clone(), collection);
+        }
+        (id, other_ids)
     }
 
     fn hashed(&mut self, name: &str) -> ObservationId {

@@ -68,6 +68,7 @@ pub(super) async fn of_resource(
         let entries = if is_wanted { vec![one] } else { Vec::new() };
         return Ok(HistoryPage { total: Some(entries.len()), entries, next: None });
     };
+    index::check_unshared(&*snapshot, &gateway.tenant, (&key.resource_type, &key.id)).await?;
     let found = versions_of_all_owners(&*snapshot, &owner, &key).await?;
     drop(snapshot);
     let readable = readable_owners((gateway, caller), (&owner, &key), &found).await?;

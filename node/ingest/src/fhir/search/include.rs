@@ -13,6 +13,7 @@ use schema_types::error_code::ErrorCode;
 use super::library::{FoundMatch, Library};
 use super::stream::{Merged, Stream};
 use crate::error::ApiError;
+use crate::fhir::index;
 use crate::http::limits::INCLUDED_MAX;
 
 /// Steps from included resources to others.
@@ -72,7 +73,12 @@ impl Library<'_> {
             let is_meant = include.parameter.is_none_or(|one| one.code == *code)
                 && include.target.is_none_or(|target| target == to.resource_type);
             if is_meant && to.url.is_empty() && !to.id.is_empty() {
-                found.extend(self.named(&to.resource_type, &to.id).await?);
+                let key = (to.resource_type.as_str(), to.id.as_str());
+                let sharing = index::sharing(&self.snapshot, from.owner.tenant(), key).await?;
+                found.extend(match sharing.contains(&from.owner) {
+                    true => self.kept_by(&from.owner, key).await?,
+                    false => self.named(key.0, key.1).await?,
+                });
             }
         }
         Ok(found)

@@ -110,6 +110,7 @@ impl<'a> Library<'a> {
         if let Some(found) = self.cached(&known) {
             return Ok(found);
         }
+        owners::check_unshared(&self.snapshot, &gateway.tenant, (resource_type, id)).await?;
         let owner = owners::owner(&self.snapshot, &gateway.tenant, resource_type, id).await?;
         let owner = match owner {
             Some(owner) => owner.entity,
@@ -123,13 +124,15 @@ impl<'a> Library<'a> {
         self.read.lock().unwrap_or_else(PoisonError::into_inner).get(known).cloned()
     }
 
-    async fn kept_by(
+    pub(super) async fn kept_by(
         &self,
         owner: &EntityId,
         (resource_type, id): (&str, &str),
     ) -> Result<Found, ApiError> {
         let known = (resource_type.to_owned(), id.to_owned());
-        if let Some(found) = self.cached(&known) {
+        // Results of several patients can have one id.
+        let is_theirs = |found: &Found| found.as_ref().is_none_or(|one| one.owner == *owner);
+        if let Some(found) = self.cached(&known).filter(is_theirs) {
             return Ok(found);
         }
         self.looked_at.fetch_add(1, Ordering::Relaxed);

@@ -60,6 +60,12 @@ impl Library<'_> {
         let mut found = Vec::new();
         for wanted in &criterion.values {
             let Wanted::Token { code: Some(id), .. } = wanted else { continue };
+            let sharing = index::sharing(&self.snapshot, &gateway.tenant, (resource_type, id));
+            let sharing = sharing.await?;
+            if !sharing.is_empty() {
+                found.extend(sharing.into_iter().map(|owner| named(resource_type, id, owner)));
+                continue;
+            }
             let owner = index::owner(&self.snapshot, &gateway.tenant, resource_type, id).await?;
             let owner = match owner {
                 Some(owner) => owner.entity,

@@ -33,6 +33,8 @@ pub(super) struct Candidate<'a> {
     pub(super) body: &'a Map<String, Value>,
     /// The description by which an earlier segment of this message selected it.
     pub(super) claimed_by: Option<&'a Map<String, Value>>,
+    /// Whether it is in the record that the message addresses, rather than in a merged one.
+    pub(super) is_own: bool,
 }
 
 /// The result of the comparison.
@@ -130,6 +132,27 @@ impl Item<'_> {
         let Some((sent, stored)) = self.body.get(name).zip(stored) else { return false };
         let code = compare((sent, self.aliases), &stored[name]);
         self.is_stop() && !matches!(code, CodeMatch::Same | CodeMatch::Unknown)
+    }
+
+    /// Whether a stored item has the same code.
+    pub(super) fn has_code_of(&self, stored: &Value) -> bool {
+        let name = rules(self.resource_type).code;
+        let is_same = |sent| compare((sent, self.aliases), &stored[name]) == CodeMatch::Same;
+        self.body.get(name).is_some_and(is_same)
+    }
+
+    /// Whether, without a shared number, it can only be an item of the record that it addresses.
+    /// Two people who were merged by mistake can have the same allergy, problem or relative.
+    fn stays_in_record(&self) -> bool {
+        match self.resource_type {
+            "AllergyIntolerance" | "RelatedPerson" => true,
+            "Condition" | "Goal" => {
+                // The name of a diagnosis contains its encounter, which belongs to one record.
+                let is_of_stay = |name: &String| name.starts_with("of\n") && !name.contains("\n\n");
+                self.action == Action::Create && !self.names.iter().any(is_of_stay)
+            }
+            _ => false,
+        }
     }
 
     /// The `meta` of a new item: it records who assigned its numbers if the message does not.
@@ -241,6 +264,12 @@ impl Comparison<'_> {
             }
         }
         let (tie, authority) = self.tie(item, stored, code)?;
+        if tie == Tie::Name && !candidate.is_own && item.stays_in_record()
+            || is_other_transaction(item, stored)
+            || is_other_collection(item, stored)
+        {
+            return None;
+        }
         // An outside laboratory reports on an order under the placer's bare number.
         let is_fulfilment = item.resource_type == "ServiceRequest"
             && item.action == Action::Other
@@ -268,7 +297,8 @@ impl Comparison<'_> {
             }
         };
         let times = ["occurrenceDateTime", "dosageInstruction"];
-        let has_same_time = times.into_iter().find_map(has_same).unwrap_or(false);
+        let has_same_time =
+            times.into_iter().find_map(has_same).unwrap_or_else(|| shares_result(item, stored));
         Some((Fit { code, is_compatible, tie, has_same_time }, authority))
     }
 
@@ -323,6 +353,39 @@ impl Comparison<'_> {
         }
         best.or_else(|| (!has_namesake).then_some((Tie::Name, "")))
     }
+}
+
+/// Whether one of two charges is a credit and the other is not, or they credit different amounts.
+fn is_other_transaction(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
+    let credited = |body: &Map<String, Value>| {
+        let amounts = ["quantity", "priceOverride", "factorOverride"]
+            .map(|name| body.get(name).and_then(|one| one.get("value").unwrap_or(one).as_f64()));
+        amounts.iter().flatten().any(|amount| *amount < 0.0).then_some(amounts)
+    };
+    item.resource_type == "ChargeItem" && credited(item.body) != credited(stored)
+}
+
+fn results(report: &Map<String, Value>) -> &[Value] {
+    report.get("result").and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+fn shares_result(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
+    results(item.body).iter().any(|one| results(stored).contains(one))
+}
+
+/// Whether two reports with one number are about different collections. The results decide, because
+/// a collection time can be corrected.
+fn is_other_collection(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
+    fn collected(report: &Map<String, Value>) -> Option<&str> {
+        let start = || report.get("effectivePeriod")?.get("start");
+        report.get("effectiveDateTime").or_else(start)?.as_str()
+    }
+    let Some((sent, known)) = collected(item.body).zip(collected(stored)) else { return false };
+    let is_correction = results(item.body).is_empty()
+        && item.body.get("status").is_some_and(|status| status == "corrected");
+    item.resource_type == "DiagnosticReport"
+        && !(sent.starts_with(known) || known.starts_with(sent))
+        && !(is_correction || results(stored).is_empty() || shares_result(item, stored))
 }
 
 fn has_other_detail(item: &Item<'_>, stored: &Map<String, Value>, rules: &Rules) -> bool {

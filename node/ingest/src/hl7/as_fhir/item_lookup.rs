@@ -8,11 +8,12 @@ use actors_runtime::SubmitError;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
+use schema_types::patient::ItemChange;
 use serde_json::{Map, Value};
 
-use super::ResourceMaker;
 use super::item_identity::{Candidate, Comparison, Decision, Item};
-use crate::corrections::{check_not_moved, split_id};
+use super::{ResourceMaker, item_corrections};
+use crate::corrections::{CorrectedItems, resend_rejection};
 use crate::fhir::derived::{self, Known, derived_id};
 use crate::{item_id, merged};
 
@@ -72,8 +73,7 @@ pub(super) struct Items {
     patient: EntityId,
     /// The patient first; empty until needed.
     records: Vec<EntityId>,
-    /// The records from which corrections have moved items to these.
-    sources: BTreeSet<EntityId>,
+    corrected: CorrectedItems,
     /// By id; `None`: the id is free.
     entries: BTreeMap<Key, Option<Entry>>,
     /// The ids that this message has used with a name.
@@ -83,19 +83,19 @@ pub(super) struct Items {
 }
 
 /// The rejection of a message whose item cannot be identified.
-pub(super) fn conflict(reason: impl Into<String>) -> SubmitError {
+pub(in crate::hl7) fn conflict(reason: impl Into<String>) -> SubmitError {
     let note = AuditNote::new(AuditAction::Update, "hl7-resources");
     SubmitError::Rejected(Rejection::wrong(ErrorCode::ItemConflict, reason, note))
 }
 
-fn first_id(record: &EntityId, resource_type: &str, name: &str) -> String {
+pub(super) fn first_id(record: &EntityId, resource_type: &str, name: &str) -> String {
     derived_id(&[resource_type.as_bytes(), record.key().as_bytes(), name.as_bytes()])
 }
 
 impl Items {
     pub(super) fn new(patient: &EntityId) -> Self {
-        let (sources, entries, named, searched) = Default::default();
-        Self { patient: patient.clone(), records: Vec::new(), sources, entries, named, searched }
+        let (corrected, entries, named, searched) = Default::default();
+        Self { patient: patient.clone(), records: Vec::new(), corrected, entries, named, searched }
     }
 
     pub(super) const fn patient(&self) -> &EntityId {
@@ -131,13 +131,12 @@ impl Items {
     /// Gives a new item the first free id of its first name.
     ///
     /// # Errors
-    /// `MED-PAT-010` when there is none; `MED-PAT-009` when a correction has removed the item.
+    /// `MED-PAT-010` when there is none.
     pub(super) async fn create(
         &mut self,
         maker: &ResourceMaker<'_>,
         item: &Item<'_>,
     ) -> Result<Located, SubmitError> {
-        self.check_not_removed(maker, item).await?;
         let (resource_type, owner) = (item.resource_type, self.patient.clone());
         let name = item.names.first().map_or("", String::as_str);
         for id in item_id::sequence(&first_id(&owner, resource_type, name)) {
@@ -145,11 +144,14 @@ impl Items {
                 None => None,
                 Some(Entry { body: Some(_), .. }) => continue,
                 Some(Entry { located, .. }) => {
-                    // A deleted item leaves its id; one that moved to another patient keeps it.
+                    // A deleted item leaves its id; a moved or retracted one keeps it.
                     let known = located.known.clone();
                     let at = (resource_type, id.as_str());
                     let keeper = derived::keeper(maker.gateway, maker.snapshot, at).await?;
-                    if keeper.is_some_and(|keeper| keeper != owner) {
+                    let change = self.corrected.latest(at).map(|(_, _, entry)| entry.change);
+                    if keeper.is_some_and(|keeper| keeper != owner)
+                        || change == Some(ItemChange::Removed)
+                    {
                         continue;
                     }
                     known
@@ -173,18 +175,34 @@ impl Items {
         maker: &ResourceMaker<'_>,
         item: &Item<'_>,
     ) -> Result<(), SubmitError> {
-        for record in self.records.clone() {
-            for name in &item.names {
-                for id in item_id::sequence(&first_id(&record, item.resource_type, name)) {
-                    let at = (item.resource_type, id.as_str());
-                    let Some(entry) = self.entry(maker, &record, at).await? else { break };
-                    if entry.body.is_none() {
-                        check_not_moved(maker.snapshot, &record, at).await?;
-                    }
-                }
-            }
+        let removed = item_corrections::removed(maker, self.corrected(maker).await?, item).await?;
+        removed.first().map_or(Ok(()), |(_, correction, _)| Err(resend_rejection(correction)))
+    }
+
+    /// What corrections have changed in the records; the first call reads the records.
+    pub(super) async fn corrected(
+        &mut self,
+        maker: &ResourceMaker<'_>,
+    ) -> Result<&CorrectedItems, SubmitError> {
+        if self.records.is_empty() {
+            (self.records, self.corrected) =
+                merged::records_and_corrections(maker.snapshot, &self.patient).await?;
         }
-        Ok(())
+        Ok(&self.corrected)
+    }
+
+    /// Whether a merged record has an allergy to the same substance that is not withdrawn.
+    pub(super) async fn is_in_merged_record(
+        &mut self,
+        maker: &ResourceMaker<'_>,
+        item: &Item<'_>,
+    ) -> Result<bool, SubmitError> {
+        let ids = self.candidates(maker, item, Reach::NAMES).await?;
+        let entry = |id| self.entries.get(&(item.resource_type.to_owned(), id))?.as_ref();
+        let theirs =
+            ids.into_iter().filter_map(entry).filter(|it| it.located.owner != self.patient);
+        let mut bodies = theirs.filter_map(|entry| entry.located.body());
+        Ok(bodies.any(|body| body.get("clinicalStatus").is_some() && item.has_code_of(body)))
     }
 
     fn note(&mut self, item: &Item<'_>, id: &str) {
@@ -207,7 +225,8 @@ impl Items {
         let entries = ids.into_iter().filter_map(|id| {
             let entry = self.entries.get(&(item.resource_type.to_owned(), id))?.as_ref()?;
             let claimed_by = entry.claimed_by.as_ref().filter(|_| is_claim);
-            Some((&entry.located, Candidate { body: entry.body.as_ref()?, claimed_by }))
+            let is_own = entry.located.owner == self.patient;
+            Some((&entry.located, Candidate { body: entry.body.as_ref()?, claimed_by, is_own }))
         });
         let (located, candidates): (Vec<&Located>, Vec<Candidate<'_>>) = entries.unzip();
         let comparison =
@@ -228,10 +247,7 @@ impl Items {
         item: &Item<'_>,
         reach: Reach<'_>,
     ) -> Result<Vec<String>, SubmitError> {
-        if self.records.is_empty() {
-            (self.records, self.sources) =
-                merged::records_and_sources(maker.snapshot, &self.patient).await?;
-        }
+        self.corrected(maker).await?;
         let (resource_type, mut ids) = (item.resource_type, Vec::new());
         let mut names = item.names.clone();
         if let Some(suffix) = reach.suffix {
@@ -246,7 +262,7 @@ impl Items {
                     ids.push(id);
                 }
             }
-            ids.extend(self.received(maker, (resource_type, &name)).await?);
+            ids.extend(self.received(maker, item, &name).await?);
             let used = self.named.get(&(resource_type.to_owned(), name));
             ids.extend(used.into_iter().flatten().cloned());
         }
@@ -264,20 +280,13 @@ impl Items {
     async fn received(
         &mut self,
         maker: &ResourceMaker<'_>,
-        (resource_type, name): (&str, &str),
+        item: &Item<'_>,
+        name: &str,
     ) -> Result<Vec<String>, SubmitError> {
-        let (patient, mut ids) = (self.patient.clone(), Vec::new());
-        for source in self.sources.clone() {
-            for id in item_id::sequence(&first_id(&source, resource_type, name)) {
-                if derived::known(maker.snapshot, &source, (resource_type, &id)).await?.is_none() {
-                    break;
-                }
-                for id in [split_id(&id, &patient), id] {
-                    if self.entry(maker, &patient, (resource_type, &id)).await?.is_some() {
-                        ids.push(id);
-                    }
-                }
-            }
+        let mut ids = Vec::new();
+        for (record, id) in item_corrections::received(maker, &self.corrected, item, name).await? {
+            self.entry(maker, &record, (item.resource_type, &id)).await?;
+            ids.push(id);
         }
         Ok(ids)
     }

@@ -8,12 +8,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schema_fhir::extract::{CONFIDENTIALITY, SENSITIVITY};
 use schema_hl7::message::Segment;
 use schema_hl7::{Hl7Error, MessagePosition};
-use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_v2map::Action;
 use serde_json::{Map, Value, json};
 
 use super::datatypes::compact;
+use super::item_corrections::is_resend;
 use super::item_identity::{Item, SOURCE_URI};
 use super::item_lookup::{Items, Located, Lookup, Reach};
 use super::stay::add_identifiers;
@@ -119,6 +119,7 @@ impl Draft {
         body.insert("resourceType".to_owned(), Value::from(resource_type));
         body.insert("id".to_owned(), Value::from(id));
         body.extend(meta.map(|meta| ("meta".to_owned(), meta)));
+        crate::corrections::confirm(&mut body);
         Self { owner: Some(owner), ..Self::over(body, (before, version)) }
     }
 
@@ -211,9 +212,14 @@ impl Drafts {
         self.drafts.iter_mut().find(is_this)
     }
 
+    /// The report of the OBR with this sequence number.
+    pub(super) fn report_of(&mut self, order: usize) -> Option<&mut Draft> {
+        self.drafts.iter_mut().find(|one| one.order == order)
+    }
+
     /// Adds a specimen to the report of an OBR.
     pub(super) fn add_specimen(&mut self, order: usize, id: &str) {
-        let Some(report) = self.drafts.iter_mut().find(|one| one.order == order) else { return };
+        let Some(report) = self.report_of(order) else { return };
         let specimen = json!({ "reference": format!("Specimen/{id}") });
         let known = report.body.entry("specimen").or_insert_with(|| json!([]));
         if let Some(known) = known.as_array_mut().filter(|known| !known.contains(&specimen)) {
@@ -231,11 +237,20 @@ impl Drafts {
     }
 
     /// Adds what a segment says to what is stored of the same item, and returns its id.
-    pub(super) async fn add(
+    pub(super) async fn add_finding(
         &mut self,
         maker: &ResourceMaker<'_>,
         made: MadeResource,
+        stay: &str,
     ) -> Result<Option<String>, SubmitError> {
+        let (resource_type, names, action) = (made.resource_type, made.names.clone(), made.action);
+        let item = Item { resource_type, names, body: &made.body, aliases: &[], action };
+        // Before the lookup: the resend must not overwrite a true item with the same name.
+        if is_resend(maker, self.items.corrected(maker).await?, (&item, stay)).await? {
+            let reason = "a correction has removed this item from the record as misfiled";
+            maker.leave([Hl7Error::data_type(made.position, reason)]);
+            return Ok(None);
+        }
         self.add_listing(maker, made, ("", &|_| Vec::new())).await
     }
 
@@ -252,22 +267,32 @@ impl Drafts {
             maker.leave([Hl7Error::data_type(position, reason)]);
             return Ok(None);
         }
-        let item = Item { resource_type, names, body: &body, aliases: &[], action };
-        let mut found = match self.items.claim(maker, &item, Reach::NAMES).await? {
+        // A report is also recognised by its results.
+        let mut described = body.clone();
+        if !element.is_empty() {
+            described.insert(element.to_owned(), Value::Array(grown(&[])));
+        }
+        let item = Item { resource_type, names, body: &described, aliases: &[], action };
+        let lookup = self.items.claim(maker, &item, Reach::NAMES).await?;
+        if resource_type == "AllergyIntolerance"
+            && action != Action::Create
+            && (item.numbers().next().is_none() || !matches!(lookup, Lookup::Found(_)))
+            && self.items.is_in_merged_record(maker, &item).await?
+        {
+            let reason = "the allergy in a merged record is unchanged; expected its number (IAM-7) \
+                          or that record's patient number";
+            maker.leave([Hl7Error::data_type(position, reason)]);
+        }
+        let mut found = match lookup {
             Lookup::Found(found) => found,
             // These segments come with an admission or with results, which must not wait.
-            Lookup::New | Lookup::Ambiguous => match self.items.create(maker, &item).await {
-                // New results of a misfiled report are misfiled too, so that rejection stands.
-                Err(SubmitError::Rejected(moved))
-                    if moved.code == ErrorCode::CorrectionRefused
-                        && resource_type != "DiagnosticReport" =>
-                {
-                    let reason = "a correction has removed this item from the record as misfiled";
-                    maker.leave([Hl7Error::data_type(position, reason)]);
-                    return Ok(None);
+            Lookup::New | Lookup::Ambiguous => {
+                // New results of a misfiled report are misfiled too.
+                if resource_type == "DiagnosticReport" {
+                    self.items.check_not_removed(maker, &item).await?;
                 }
-                created => vec![created?],
-            },
+                vec![self.items.create(maker, &item).await?]
+            }
         };
         let (located, status) = (found.remove(0), status_of(&body));
         let body = if item.is_status_only(located.body()) { status.clone() } else { body };

@@ -1,5 +1,6 @@
 //! Claims and document entries: one never replaces another, and updates find theirs.
 
+use node_ingest::gateway::Caller;
 use serde_json::{Value, json};
 
 use super::world::{Answer, Node, TREATS};
@@ -102,7 +103,7 @@ async fn claims_under_one_account_number_stay_apart() {
     let (first, second) = (claim(CLAIM).await, claim(later).await);
     let other_member = claim(Claim { member: "M2", ..CLAIM }).await;
     assert!(first != second && first != other_member && second != other_member);
-    assert_eq!(claim(Claim { amount: 65, ..later }).await, second, "a resubmission");
+    assert_eq!(stored(&node, later.text().replace("*B1*", "*B2*"), "Claim").await, second);
 
     let moved = Claim { day: "20261020", frequency: '7', prior: "ICN1", ..CLAIM };
     upload(&node, moved.text()).await.refused(409, "MED-PAT-010");
@@ -163,8 +164,57 @@ async fn another_side_or_a_void_of_another_service_is_another_claim() {
     };
     let left = claim(CLAIM, "73030:LT").await;
     assert_ne!(claim(CLAIM, "73030:RT").await, left);
-    assert_eq!(claim(CLAIM, "73030:LT:59").await, left, "a resubmission");
     let void = Claim { day: "20261110", frequency: '8', prior: "ICN9", ..CLAIM };
     assert_ne!(claim(void, "80053").await, left);
     assert_eq!(read(&node, &left).await["status"], "active");
+}
+
+#[tokio::test]
+async fn an_original_that_bills_anything_else_is_another_claim() {
+    let node = Node::new().await;
+    let changes = [
+        ("99213", "99213"),
+        ("99213", "99213:76"),
+        ("99213", "99213:RH"),
+        ("99213", "99213:HR"),
+        ("*100*", "*90*"),
+        ("ABK:I10", "ABK:R05"),
+        ("HI*ABK:I10~", "HI*ABK:I10~NM1*82*1*ONE*DOC****XX*1111111112~"),
+        ("HI*ABK:I10~", "HI*ABK:I10~NM1*82*1*TWO*DOC****XX*1497758544~"),
+        ("D8*20261001~", "D8*20261001~LIN**N4*00002143380~"),
+        ("D8*20261001~", "D8*20261001~LIN**N4*00409123401~"),
+    ];
+    let mut claims = Vec::new();
+    for (from, to) in changes {
+        let count = 15 + to.matches('~').count() - from.matches('~').count();
+        let text = CLAIM.text().replace(from, to).replace("~SE*15*", &format!("~SE*{count}*"));
+        let claim = stored(&node, text.clone(), "Claim").await;
+        assert_eq!(stored(&node, text.replace("*B1*", "*B2*"), "Claim").await, claim, "{to}");
+        assert!(!claims.contains(&claim), "{to}");
+        claims.push(claim);
+    }
+}
+
+#[tokio::test]
+async fn an_id_of_two_patients_results_is_not_read() {
+    let node = Node::new().await;
+    for (mrn, pulse) in [(1, 61), (2, 62)] {
+        let message = format!(
+            "MSH|^~\\&|MON|NORTH|||20261120090000||ORU^R01|{mrn}|P|2.5.1\r\
+             PID|1||{mrn}^^^NORTH^MR\rOBR|1||F1|8867-4^Pulse^LN|||20261120080000\r\
+             OBX|1|NM|8867-4^Pulse^LN||{pulse}|/min|||||F\r"
+        );
+        let caller = Caller::unproven("monitor", "TREAT");
+        node_ingest::hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+    }
+    for (mrn, pulse) in [(1, 61), (2, 62)] {
+        let search = format!("/fhir/Observation?patient=NORTH.{mrn}");
+        let found = node.get(&search).await.expect(200);
+        let id = found.at("/entry/0/resource/id").as_str().unwrap();
+        let found = node.get(&format!("{search}&_id={id}")).await.expect(200);
+        assert_eq!(found.at("/entry/0/resource/valueQuantity/value"), pulse);
+        for rest in ["", "/_history", "/_history/1"] {
+            node.get(&format!("/fhir/Observation/{id}{rest}")).await.refused(409, "MED-PAT-010");
+        }
+    }
 }

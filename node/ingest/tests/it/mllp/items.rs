@@ -7,17 +7,17 @@ use serde_json::Value;
 use crate::mllp::world::{Ack, World, join, person};
 
 /// Sends messages whose times increase.
-struct Feed {
-    world: World,
+pub(super) struct Feed {
+    pub(super) world: World,
     count: u32,
 }
 
 impl Feed {
-    async fn new() -> Self {
+    pub(super) async fn new() -> Self {
         Self { world: World::new().await, count: 0 }
     }
 
-    async fn exchange(
+    pub(super) async fn exchange(
         &mut self,
         (sender, kind, mrn): (&str, &str, &str),
         segments: &[&str],
@@ -32,7 +32,7 @@ impl Feed {
         self.world.client().await.exchange(&join(&[&[&*msh, &*pid], segments].concat())).await
     }
 
-    async fn send(&mut self, header: (&str, &str, &str), segments: &[&str]) {
+    pub(super) async fn send(&mut self, header: (&str, &str, &str), segments: &[&str]) {
         let ack = self.exchange(header, segments).await;
         assert_eq!((ack.msa().0, ack.code()), ("AA", ""), "{}", ack.0);
     }
@@ -260,4 +260,44 @@ async fn a_continuation_stays_in_quarantine_until_it_is_stored_loss_1() {
     let joined = String::from_utf8(world.raw(&record).await).unwrap().replace("\rADD|", "");
     let replayed = replay(&world.gateway, &caller, record, Some(joined.into_bytes())).await;
     assert_eq!(replayed.unwrap(), Replayed::Accepted);
+}
+
+#[tokio::test]
+async fn an_allergy_without_a_number_stays_in_the_addressed_record() {
+    let mut feed = Feed::new().await;
+    feed.send(("ADT", "ADT^A60", "1"), &["IAM|1|DA|PCN^Penicillin^L|MI|Rash|A"]).await;
+    feed.send(("ADT", "ADT^A40", "2"), &["MRG|1^^^NORTH^MR"]).await;
+    feed.world.settled("NORTH.1", |state| state.merged_into.is_some()).await;
+    feed.send(("ADT", "ADT^A31", "2"), &["AL1|1|DA|PCN^Penicillin^L|SV|Shock"]).await;
+    feed.exchange(("ADT", "ADT^A60", "2"), &["IAM|1|DA|PCN^Penicillin^L|||D"]).await;
+    assert_eq!(feed.world.quarantined().await.len(), 1);
+    let pointers = ["/reaction/0/severity", "/verificationStatus/coding/0/code"];
+    for (mrn, expected) in [("1", "mild -"), ("2", "severe entered-in-error")] {
+        assert_eq!(feed.listed((mrn, "AllergyIntolerance"), pointers).await, [expected]);
+    }
+}
+
+#[tokio::test]
+async fn a_credit_is_stored_beside_its_charge() {
+    let mut feed = Feed::new().await;
+    for (kind, quantity) in [("CG", "5"), ("CR", "1"), ("CD", "2"), ("CD", "-2"), ("CG", "5")] {
+        let ft1 = format!("FT1|1|T1||20261119||{kind}|X^Visit^L|||{quantity}");
+        feed.send(("BILL", "DFT^P03", "1"), &[&ft1]).await;
+    }
+    let charges = feed.world.resources("NORTH.1", "ChargeItem").await;
+    let quantities = charges.iter().map(|one| one["quantity"]["value"].as_i64().unwrap());
+    assert_eq!((charges.len(), quantities.sum::<i64>()), (3, 2));
+}
+
+#[tokio::test]
+async fn a_control_specimen_is_test_data() {
+    let mut feed = Feed::new().await;
+    let (obr, obx) = ("OBR|1||F1|LIP^Lipase^L", "OBX|1|NM|LIP^Lipase^L||40|U/L|||||F");
+    let in_obr = format!("{obr}|||||||||||SER^^^^^^C");
+    for segments in [[obr, obx, "SPM|1|||SER|||||||Q"], [&in_obr, obx, "NTE|1"]] {
+        let ack = feed.exchange(("LAB", "ORU^R01", "1"), &segments).await;
+        assert_eq!((ack.msa().0, ack.code()), ("AR", "MED-HL7-014"), "{}", ack.0);
+    }
+    assert_eq!(feed.world.quarantined().await.len(), 2);
+    feed.send(("LAB", "ORU^R01", "1"), &[obr, obx, "SPM|1|||SER|||||||P"]).await;
 }

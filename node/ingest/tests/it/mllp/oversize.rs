@@ -39,13 +39,16 @@ async fn a_failure_before_the_resources_is_retried_in_full_loss_1() {
 async fn content_that_is_left_out_is_quarantined_and_reported_loss_1() {
     let result = ["OBR|1||F1|LIP^Lipase^L|||20261120080000", "OBX|1|NM|LIP^Lipase^L||40|U/L|||||F"];
     let long_note = format!("NTE|1||{}", "x".repeat(NOTE_CHARACTERS_MAX + 1));
-    let remarks = vec!["FT1|1|||||PY"; WARNINGS_MAX];
+    let remarks = vec!["OBX|1|ST|N^Note^L||Seen||||||?"; WARNINGS_MAX];
     let many: Vec<String> = (0..2_001).map(|at| format!("AL1|{at}|DA|D{at}^Drug^L")).collect();
     let cases = [
         ("ORU^R01", [&result[..], &[&*long_note]].concat()),
         ("ADT^A28", vec!["AL1|1|DA||SV|Anaphylaxis"]),
         ("ADT^A28", many.iter().map(String::as_str).collect()),
         ("DFT^P03", [&remarks[..], &["FT1|2|T1||no date||CG|X^Visit"]].concat()),
+        ("DFT^P03", vec!["FT1|1|T1||20261119||PY|PAY^Payment|||1|50"]),
+        ("ORU^R01", [&result[..], &["FT1|1|T1||20261119||CG|X^Visit"]].concat()),
+        ("ADT^A28", vec!["PV1|1|I", "allergic to latex"]),
     ];
     for (kind, segments) in cases {
         let world = World::new().await;
