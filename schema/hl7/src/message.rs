@@ -294,6 +294,14 @@ impl<'m> Segment<'m> {
         self.span.name.is(name)
     }
 
+    /// Whether the segment only adds to the one before it, so that a note after it is about that
+    /// one too.
+    #[must_use]
+    pub fn is_attached(&self) -> bool {
+        let name = self.span.name.as_str();
+        matches!(name, "NTE" | "PRT" | "ROL" | "TCD" | "SID" | "ADD") || name.starts_with('Z')
+    }
+
     /// Which of the segments of its name this is, from 1.
     #[must_use]
     pub const fn sequence(&self) -> usize {

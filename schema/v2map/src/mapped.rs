@@ -1,7 +1,9 @@
 //! What a message amounts to.
 
+use std::collections::BTreeSet;
+
 use schema_drafts::DraftName;
-use schema_hl7::{Hl7Error, MessagePosition};
+use schema_hl7::{Hl7Error, MessagePosition, SegmentName};
 use schema_types::phi::Phi;
 use serde_json::{Map, Value};
 
@@ -12,6 +14,8 @@ pub struct Mapped {
     pub resources: Vec<MappedResource>,
     /// What could not be read.
     pub warnings: Vec<Hl7Error>,
+    /// The segments that a map has read or reported, by name and sequence number.
+    pub read: BTreeSet<(SegmentName, usize)>,
 }
 
 /// The effect that a message requests for an item, from its order control or action code.

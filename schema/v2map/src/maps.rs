@@ -89,8 +89,8 @@ pub(crate) struct Codes {
 pub(crate) struct MessageRules {
     /// Codes in OBX-3 whose segments are no results of the person; `*`: none is.
     pub(crate) no_results: Vec<String>,
-    /// Segments that are read as in messages about movements.
-    pub(crate) also: Vec<SegmentName>,
+    /// Segments that are read as in messages about movements; `None`: all.
+    pub(crate) also: Option<Vec<SegmentName>>,
     /// From which segment on a message speaks of everybody in it.
     pub(crate) of_all: Option<SegmentName>,
 }
@@ -203,7 +203,9 @@ impl Maps {
     /// allergy, a relative, an insurance.
     #[must_use]
     pub fn reads_also(&self, message_type: &str, segment: SegmentName) -> bool {
-        self.messages.get(message_type).is_some_and(|rules| rules.also.contains(&segment))
+        let only = self.messages.get(message_type).and_then(|rules| rules.also.as_ref());
+        matches!(segment.as_str(), "AL1" | "DG1" | "GT1" | "IAM" | "IN1" | "NK1")
+            && only.is_none_or(|only| only.contains(&segment))
     }
 }
 

@@ -138,7 +138,7 @@ impl Maps {
                     let codes = field.texts()?.into_iter();
                     rules.no_results = codes.map(|(code, _)| code.to_owned()).collect();
                 }
-                "also" => rules.also = field.segments()?,
+                "also" => rules.also = Some(field.segments()?),
                 "of-all" => rules.of_all = field.segments()?.into_iter().next(),
                 other => {
                     let reason = format!("`{other}` is none of no-results, also, of-all");

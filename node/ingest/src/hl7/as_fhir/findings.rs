@@ -1,5 +1,6 @@
 //! DG1 as Condition, AL1 and IAM as AllergyIntolerance.
 
+use actors_runtime::SubmitError;
 use schema_hl7::Hl7Error;
 use schema_hl7::message::{FieldPart, Segment};
 use schema_v2map::Action;
@@ -7,8 +8,9 @@ use schema_v2map::datatypes::looked_up;
 use serde_json::{Value, json};
 
 use super::datatypes::{Mapping, code, coding_system, compact, concept, each, translated};
+use super::made::Drafts;
 use super::tables::{ALLERGY_CATEGORIES, CRITICALITIES, SEVERITIES, Translated};
-use super::{MadeResource, ResourceName};
+use super::{MadeResource, ResourceMaker, ResourceName};
 
 const VERIFICATION: &str = "http://terminology.hl7.org/CodeSystem/condition-ver-status";
 const ALLERGY_VERIFICATION: &str =
@@ -16,15 +18,14 @@ const ALLERGY_VERIFICATION: &str =
 const ALLERGY_STATUS: &str = "http://terminology.hl7.org/CodeSystem/allergyintolerance-clinical";
 const CONDITION_CATEGORY: &str = "http://terminology.hl7.org/CodeSystem/condition-category";
 
-/// A diagnosis, and how a stay refers to it.
-pub(super) struct Diagnosis {
-    pub(super) condition: MadeResource,
-    /// `Encounter.diagnosis.use` and `rank`.
-    pub(super) role: Value,
-}
+/// Allergens or diagnoses in one segment (LIM-1). With more the message is also quarantined.
+const REPETITIONS_MAX: usize = 50;
+
+/// A repetition of field 3 with its index. The number of a segment identifies only the first.
+type Repetition<'m> = (usize, FieldPart<'m>);
 
 /// What names a code: itself, or what people read.
-fn name_of(concept: &Value) -> String {
+pub(super) fn name_of(concept: &Value) -> String {
     let part = |pointer: &str| concept.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let code = part("/coding/0/code");
     let name = if code.is_empty() { part("/text") } else { code };
@@ -32,14 +33,20 @@ fn name_of(concept: &Value) -> String {
 }
 
 impl Mapping<'_> {
-    /// DG1. Its name is its own number (DG1-20), else the code within the stay.
-    pub(super) fn diagnosis(&self, dg1: &Segment<'_>, stay: &str) -> Option<Diagnosis> {
-        let element = dg1.field(3).repetition(1);
+    /// DG1, with `Encounter.diagnosis.use` and `rank`. Its name is its own number (DG1-20), else
+    /// the code within the stay.
+    fn diagnosis(
+        &self,
+        dg1: &Segment<'_>,
+        (index, element): Repetition<'_>,
+        stay: &str,
+    ) -> Option<(MadeResource, Value)> {
+        let of_first = |field: usize| (index == 0).then(|| dg1.field(field));
         let method = dg1.field(2).value();
         // Before version 2.4 the code system stood in a field of its own.
         let table = if element.component(3).is_empty() { method.as_str() } else { "" };
         let mut code = concept(&element, "").unwrap_or_else(|| json!({}));
-        let described = dg1.field(4).value();
+        let described = of_first(4).map(|text| text.value()).unwrap_or_default();
         if let Some(coding) = code.pointer_mut("/coding/0").and_then(Value::as_object_mut)
             && !table.is_empty()
         {
@@ -52,7 +59,7 @@ impl Mapping<'_> {
             map.insert("text".to_owned(), Value::from(described));
         }
         let code = compact(code)?;
-        let number = dg1.field(20).component(1).value();
+        let number = of_first(20).map(|id| id.component(1).value()).unwrap_or_default();
         let named = match number.is_empty() {
             true => ["of", stay, &name_of(&code)].join("\n"),
             false => ["number", &number].join("\n"),
@@ -64,7 +71,7 @@ impl Mapping<'_> {
             json!([{ "coding": [{ "system": CONDITION_CATEGORY, "code": "encounter-diagnosis" }] }])
         });
         let resource = json!({
-            "identifier": [self.entity_identifier(&dg1.field(20), "")],
+            "identifier": [of_first(20).and_then(|id| self.entity_identifier(&id, ""))],
             "verificationStatus": status,
             "category": category,
             "code": code,
@@ -73,7 +80,8 @@ impl Mapping<'_> {
             "recordedDate": self.date_time(&dg1.field(19)),
             "asserter": self.practitioner(&dg1.field(16).repetition(1)),
         });
-        let rank: Option<u32> = dg1.field(15).value().parse().ok().filter(|rank| *rank > 0);
+        let rank: Option<u32> =
+            of_first(15).and_then(|rank| rank.value().parse().ok()).filter(|rank| *rank > 0);
         let role = json!({
             "use": translated(&dg1.field(6).repetition(1), Translated::DiagnosisRole),
             "rank": rank,
@@ -81,20 +89,24 @@ impl Mapping<'_> {
         let default = if number.is_empty() { Action::Create } else { Action::Other };
         let action = Action::from_code(&dg1.field(21).value(), default);
         let condition = MadeResource::new("Condition", &[named], resource).with_action(action);
-        Some(Diagnosis { condition, role })
+        Some((condition, role))
     }
 
     /// AL1.
-    pub(super) fn allergy(&self, al1: &Segment<'_>) -> Option<MadeResource> {
+    fn allergy(&self, al1: &Segment<'_>, allergen: &FieldPart<'_>) -> Option<MadeResource> {
         let (kind, severity) = (al1.field(2).component(1), al1.field(4).component(1));
         let (kind, severity) = (kind.value(), severity.value());
         let reactions = each(&al1.field(5), |one| concept(one, ""));
         let more = json!({ "onsetDateTime": self.date_time(&al1.field(6)) });
-        self.intolerance(&al1.field(3), (&kind, &severity), (reactions, more), &[])
+        self.intolerance(allergen, (&kind, &severity), (reactions, more), &[])
     }
 
     /// IAM: an allergy with an action and perhaps a number of its own.
-    pub(super) fn allergy_action(&self, iam: &Segment<'_>) -> Option<MadeResource> {
+    fn allergy_action(
+        &self,
+        iam: &Segment<'_>,
+        (index, allergen): Repetition<'_>,
+    ) -> Option<MadeResource> {
         let value = |field: usize| iam.field(field).component(1).value();
         let reactions = each(&iam.field(5), |one| concept(one, ""));
         let is_gone = value(6).eq_ignore_ascii_case("D");
@@ -103,14 +115,13 @@ impl Mapping<'_> {
         });
         let more = json!({
             "verificationStatus": wrong,
-            "identifier": [self.entity_identifier(&iam.field(7), "")],
+            "identifier": [self.entity_identifier(&iam.field(7), "").filter(|_| index == 0)],
             "onsetDateTime": self.date_time(&iam.field(11)),
             "recordedDate": self.date_time(&iam.field(13)),
         });
-        let number = value(7);
+        let number = if index == 0 { value(7) } else { String::new() };
         let names = if number.is_empty() { Vec::new() } else { vec![format!("number\n{number}")] };
-        let made =
-            self.intolerance(&iam.field(3), (&value(2), &value(4)), (reactions, more), &names);
+        let made = self.intolerance(&allergen, (&value(2), &value(4)), (reactions, more), &names);
         Some(made?.with_action(Action::from_code(&value(6), Action::Create)))
     }
 
@@ -121,7 +132,7 @@ impl Mapping<'_> {
         (reactions, more): (Value, Value),
         names: &[ResourceName],
     ) -> Option<MadeResource> {
-        let code = concept(&substance.repetition(1), "")?;
+        let code = concept(substance, "")?;
         let is_wrong = more.get("verificationStatus").is_some_and(Value::is_object);
         let status = (!is_wrong)
             .then(|| json!({ "coding": [{ "system": ALLERGY_STATUS, "code": "active" }] }));
@@ -147,16 +158,75 @@ impl Mapping<'_> {
     }
 }
 
+impl ResourceMaker<'_> {
+    /// Adds diagnoses, allergies, related persons and coverage; returns `Encounter.diagnosis`.
+    pub(super) async fn add_findings(
+        &self,
+        drafts: &mut Drafts,
+        segments: &[Segment<'_>],
+        stay: &str,
+    ) -> Result<Vec<Value>, SubmitError> {
+        let mut diagnoses = Vec::new();
+        for segment in segments {
+            let mapping = &self.mapping;
+            let plain = |made: Option<MadeResource>| made.map(|made| (made, Value::Null));
+            let coded = || self.repetitions(segment).into_iter().enumerate();
+            let all: Vec<(MadeResource, Value)> = match segment.name().as_str() {
+                "DG1" => coded().filter_map(|one| mapping.diagnosis(segment, one, stay)).collect(),
+                "AL1" => {
+                    coded().filter_map(|(_, one)| plain(mapping.allergy(segment, &one))).collect()
+                }
+                "IAM" => {
+                    coded().filter_map(|one| plain(mapping.allergy_action(segment, one))).collect()
+                }
+                "NK1" => Vec::from_iter(plain(mapping.related_person(segment))),
+                "GT1" => Vec::from_iter(plain(mapping.guarantor(segment))),
+                "IN1" => {
+                    Vec::from_iter(plain(mapping.coverage(segment, drafts.items.patient().key())))
+                }
+                _ => continue,
+            };
+            self.mark_read(segment);
+            if all.is_empty() {
+                self.leave(unreadable(segment));
+            }
+            for (made, role) in all {
+                let id = drafts.add_finding(self, made.at(segment), stay).await?;
+                if let (Some(id), Value::Object(mut entry)) = (id, role) {
+                    let reference = json!({ "reference": format!("Condition/{id}") });
+                    entry.shift_insert(0, "condition".to_owned(), reference);
+                    diagnoses.extend(compact(Value::Object(entry)));
+                }
+            }
+        }
+        Ok(diagnoses)
+    }
+
+    /// The repetitions of field 3, each of which is an allergen or a diagnosis; at least one.
+    fn repetitions<'m>(&self, segment: &Segment<'m>) -> Vec<FieldPart<'m>> {
+        let mut stated = segment.field(3).repetitions().filter(|one| !one.is_empty());
+        let all: Vec<FieldPart<'m>> = stated.by_ref().take(REPETITIONS_MAX).collect();
+        if stated.next().is_some() {
+            let reason = "the field has too many repetitions; the rest is left out";
+            self.leave([Hl7Error::data_type(segment.position().with_field(3), reason)]);
+        }
+        if all.is_empty() { vec![segment.field(3).repetition(1)] } else { all }
+    }
+}
+
 /// `Type/id`; empty without an id.
 pub(super) fn reference(resource_type: &str, id: &str) -> String {
     if id.is_empty() { String::new() } else { format!("{resource_type}/{}", code(id)) }
 }
 
 /// The warning for a segment that has clinical or billing content but makes no resource.
-pub(super) fn unreadable(segment: &Segment<'_>) -> Option<Hl7Error> {
+fn unreadable(segment: &Segment<'_>) -> Option<Hl7Error> {
     let (content, required, reason): (&[usize], _, _) = match segment.name().as_str() {
-        "AL1" | "IAM" => (&[4, 5], 3, "the allergy names no allergen and is left out"),
-        "IN1" => (&[8, 36, 49], 3, "the coverage names no payer and is left out"),
+        "AL1" | "IAM" => (&[4, 5, 7], 3, "the allergy names no allergen and is left out"),
+        "DG1" => (&[20], 3, "the diagnosis has neither a code nor a text and is left out"),
+        "NK1" => (&[4, 5, 6, 30, 31], 2, "the next of kin has no name and is left out"),
+        "GT1" => (&[2, 5, 6, 7], 3, "the guarantor has no name and is left out"),
+        "IN1" => (&[2, 8, 36, 49], 3, "the coverage names no payer and is left out"),
         _ => return None,
     };
     let has_content = content.iter().any(|field| !segment.field(*field).is_empty());

@@ -25,6 +25,7 @@ impl ResourceMaker<'_> {
         let about = (&*header.message_type, &*header.trigger);
         let mapped = self.gateway.limits.hl7_maps.map(about, &segments, &self.mapping);
         self.leave(mapped.warnings);
+        self.mark_all_read(mapped.read);
         let ids: Vec<String> = mapped.resources.iter().map(|one| self.listed_id(one)).collect();
         let renamed = self.listed_links(&mapped.resources, &ids);
         let stated_at = header.sent_at.unwrap_or(self.received_at);

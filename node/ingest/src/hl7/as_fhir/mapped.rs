@@ -14,7 +14,7 @@ use schema_drafts::{DraftName, linked};
 use schema_fhir::render::encounter_id;
 use schema_hl7::message::{FieldPart, Segment};
 use schema_hl7::time::SourceZone;
-use schema_hl7::{Hl7Error, MessagePosition};
+use schema_hl7::{Hl7Error, MessagePosition, SegmentName};
 use schema_types::clinical::Location;
 use schema_types::time::Timestamp;
 use schema_v2map::{Action, MappedResource, Words};
@@ -103,6 +103,16 @@ impl ResourceMaker<'_> {
         left.into_iter().for_each(|warning| warning.add_to(&mut noted));
     }
 
+    /// Records that a segment is stored or reported; `false` if that was recorded before.
+    pub(super) fn mark_read(&self, segment: &Segment<'_>) -> bool {
+        let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
+        read.insert((segment.name(), segment.sequence()))
+    }
+
+    pub(super) fn mark_all_read(&self, segments: impl IntoIterator<Item = (SegmentName, usize)>) {
+        self.read.lock().unwrap_or_else(PoisonError::into_inner).extend(segments);
+    }
+
     /// What was noted.
     pub(super) fn left(&self) -> Vec<Hl7Error> {
         std::mem::take(&mut *self.left.lock().unwrap_or_else(PoisonError::into_inner))
@@ -136,14 +146,12 @@ impl ResourceMaker<'_> {
         let segments = maps.segments_of(kind, &reading.message, &step.named.pids);
         let mapped = maps.map((kind, trigger), &segments, &self.mapping);
         self.leave(mapped.warnings);
+        self.mark_all_read(mapped.read);
         let stay = match stay {
             Some(stay) => Some(stay),
             None => self.stay_of(&mut drafts, step, &segments).await?,
         };
-        let also = segments.iter().filter(|one| maps.reads_also(kind, one.name())).copied();
-        let also: Vec<Segment<'_>> = also.collect();
-        let shown_as = stay.as_deref().and_then(|stay| stay.strip_prefix("Encounter/"));
-        self.add_findings(&mut drafts, &also, shown_as.unwrap_or_default()).await?;
+        self.add_unmapped((&mut drafts, step), reading, &segments, stay.as_deref()).await?;
         // What of it is refused must not be lost; results and ADT events count without it.
         let is_essential = !matches!(kind, "ADT" | "ORU" | "OUL");
         let mut all = Vec::with_capacity(mapped.resources.len());
@@ -180,6 +188,33 @@ impl ResourceMaker<'_> {
             }
         }
         Ok(drafts)
+    }
+
+    /// Adds the findings and notes among the segments of one person.
+    async fn add_unmapped(
+        &self,
+        (drafts, step): (&mut Drafts, &mut PlannedCommand),
+        reading: &ReadableMessage,
+        segments: &[Segment<'_>],
+        stay: Option<&str>,
+    ) -> Result<(), SubmitError> {
+        let (maps, header) = (&self.gateway.limits.hl7_maps, &reading.header);
+        let stay = stay.and_then(|stay| stay.strip_prefix("Encounter/")).unwrap_or_default();
+        // With several patients, what precedes the first PID cannot be attributed.
+        let is_only = reading
+            .message
+            .segments()
+            .filter(|one| one.is("PID"))
+            .nth(step.named.pids.len())
+            .is_none();
+        let own = segments.iter().skip_while(|one| !is_only && !one.is("PID"));
+        let own: Vec<Segment<'_>> = own.copied().collect();
+        if !matches!(step.command, Command::ApplyAdt(_)) {
+            let also = own.iter().filter(|one| maps.reads_also(&header.message_type, one.name()));
+            let also: Vec<Segment<'_>> = also.copied().collect();
+            self.add_findings(drafts, &also, stay).await?;
+        }
+        self.add_notes((drafts, &mut step.command), (&own, header.has_orders_behind()), stay).await
     }
 
     /// The stay that a message names without results: the one that is known by its number, or one
@@ -255,6 +290,7 @@ impl ResourceMaker<'_> {
             let known = derived::known(self.snapshot, &owner, (kind, &id)).await?;
             Located { owner, id, known, meta: None }
         } else {
+            items.check_not_removed(self, &item_of(&resource).0).await?;
             items.create(self, &item_of(&resource).0).await?
         };
         Ok(Some(Settled { resource, located, others: Vec::new() }))

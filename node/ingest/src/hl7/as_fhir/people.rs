@@ -1,4 +1,4 @@
-//! NK1 as RelatedPerson, IN1 as Coverage.
+//! NK1 and GT1 as RelatedPerson, IN1 as Coverage.
 
 use schema_hl7::message::Segment;
 use schema_v2map::datatypes::looked_up;
@@ -11,6 +11,7 @@ use super::datatypes::{
 use super::tables::{GENDERS, Translated};
 
 const COVERAGE_CLASS: &str = "http://terminology.hl7.org/CodeSystem/coverage-class";
+const ROLE_CLASS: &str = "http://terminology.hl7.org/CodeSystem/v3-RoleClass";
 
 /// Two lists as one.
 fn joined(lists: impl IntoIterator<Item = Value>) -> Value {
@@ -23,8 +24,43 @@ fn joined(lists: impl IntoIterator<Item = Value>) -> Value {
     Value::Array(items.flatten().collect())
 }
 
+/// The names of a person; without any, that of an organization.
+fn name_or(names: Value, organization: &str) -> Value {
+    let is_unnamed = names.as_array().is_none_or(Vec::is_empty);
+    if is_unnamed && !organization.is_empty() { json!([{ "text": organization }]) } else { names }
+}
+
 impl Mapping<'_> {
-    /// NK1. Its name is the person's number (NK1-33), else the name.
+    /// GT1. Its name is that of the person, else that of the organization (GT1-21).
+    pub(super) fn guarantor(&self, gt1: &Segment<'_>) -> Option<MadeResource> {
+        let names = each(&gt1.field(3), |name| human_name(name, 1, 7));
+        let name = name_or(names, &gt1.field(21).component(1).value());
+        let first = name.get(0)?;
+        let called = ["/family", "/given/0", "/text"]
+            .map(|part| first.pointer(part).and_then(Value::as_str).unwrap_or_default());
+        let known_by = format!("guarantor\n{}", called.join("\n").to_lowercase());
+        let born: Option<String> =
+            self.date_time(&gt1.field(8)).map(|born| born.chars().take(10).collect());
+        let resource = json!({
+            "identifier": each(&gt1.field(2), |number| self.identifier(number, "")),
+            "relationship": [
+                { "coding": [{ "system": ROLE_CLASS, "code": "GUAR", "display": "guarantor" }] },
+                translated(&gt1.field(11).repetition(1), Translated::Relationship),
+            ],
+            "name": name,
+            "telecom": joined([
+                each(&gt1.field(6), |one| contact(one, None)),
+                each(&gt1.field(7), |one| contact(one, Some("work"))),
+            ]),
+            "gender": looked_up(&gt1.field(9).component(1).value(), GENDERS),
+            "birthDate": born,
+            "address": each(&gt1.field(5), address),
+        });
+        Some(MadeResource::new("RelatedPerson", &[known_by], resource))
+    }
+
+    /// NK1. Its name is the person's number (NK1-33), else the name of the person or of the
+    /// organization, such as an employer.
     pub(super) fn related_person(&self, nk1: &Segment<'_>) -> Option<MadeResource> {
         let names = |field: usize| each(&nk1.field(field), |name| human_name(name, 1, 7));
         let contacts = |field: usize, used_for: Option<&'static str>| {
@@ -35,8 +71,8 @@ impl Mapping<'_> {
         let called = format!("{}\n{}", first("/0/family"), first("/0/given/0")).to_lowercase();
         let organisation = nk1.field(13).component(1).value();
         let number = nk1.field(33).repetition(1).component(1).value();
+        let name = name_or(name, &organisation);
         let is_named = name.as_array().is_some_and(|names| !names.is_empty());
-        // An employer is no person.
         if !is_named && number.is_empty() {
             return None;
         }

@@ -117,11 +117,12 @@ pub(crate) async fn made(world: &World) -> BTreeMap<String, usize> {
 
 /// How many resources were made of messages, and what the standard has against them.
 async fn problems(world: &World) -> (BTreeMap<&'static str, usize>, BTreeMap<String, usize>) {
-    const MADE: [&str; 21] = [
+    const MADE: [&str; 22] = [
         "Account",
         "AllergyIntolerance",
         "Appointment",
         "ChargeItem",
+        "Communication",
         "Condition",
         "Coverage",
         "DiagnosticReport",
