@@ -104,6 +104,7 @@ async fn make(
         maker: Maker::new((gateway, caller), source.clone(), message, received_at),
         has_reports: false,
         left: Mutex::default(),
+        read: Mutex::default(),
         is_rehearsal: false,
     };
     let mut drafts = Drafts::new(patient, &[], false);
