@@ -67,7 +67,7 @@ pub struct BackedUp {
     pub bytes: u64,
     /// The image files; `None` if they were excluded, or the directory has no store.
     pub images: Option<CopiedImages>,
-    /// What reading it found: the store, its audit logs, and missing images.
+    /// The result of reading it: the store, its audit logs, and missing images.
     pub report: OfflineReport,
 }
 

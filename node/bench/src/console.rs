@@ -36,7 +36,7 @@ const PAGES: [&str; 8] = [
     "/console/wards",
     "/console/wards?facility=H0000&ward=W01",
     "/console/alerts",
-    "/console/patient/bench.00000001",
+    "/console/patient/bench.10000001",
     "/console/sources",
     "/console/nodes",
     "/console/shards",

@@ -30,7 +30,13 @@ pub const SOURCE: &str = "bench";
 /// The key of the patient with this number.
 #[must_use]
 pub fn patient_key(number: u64) -> String {
-    format!("bench.{number:08}")
+    format!("{SOURCE}.{}", record_number(number))
+}
+
+/// The medical record number of this patient. All zeros would be a placeholder.
+#[must_use]
+pub fn record_number(number: u64) -> String {
+    format!("1{number:07}")
 }
 
 /// The caller of every command at a node.
@@ -77,7 +83,7 @@ pub fn admission(number: u64, now: Timestamp) -> Command {
     let patch = DemographicsPatch {
         identifiers: vec![Identifier {
             system: SOURCE.to_owned(),
-            value: Phi::new(format!("{number:08}")),
+            value: Phi::new(record_number(number)),
             type_code: "MR".to_owned(),
         }],
         name: FieldUpdate::Set(Phi::new(name)),

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use crate::http::{self, Connection, code_in};
 use crate::load::Caller;
 use crate::local::{Crowd, Share};
-use crate::people::{SOURCE, patient_key};
+use crate::people::{SOURCE, patient_key, record_number};
 use crate::vitals::vital;
 
 const FRAME_START: u8 = 0x0b;
@@ -49,16 +49,16 @@ impl MllpCaller {
     }
 
     fn message(&mut self) -> Vec<u8> {
-        let (patient, turn) = self.share.next_turn();
+        let (number, turn) = self.share.next_turn();
+        let patient = record_number(number);
         let now = wall(&self.clock).format("%Y%m%d%H%M%S%.3f+0000").to_string();
         let mut text = format!(
             "MSH|^~\\&|MONITOR|{SOURCE}|MEDULLA|NODE|{now}||ORU^R01^ORU_R01|{}-{:x}|P|2.5.1\r\
-             PID|1||{patient:08}^^^{SOURCE}^MR\rOBR|1|||85353-1^Vital signs^LN|||{now}\r",
+             PID|1||{patient}^^^{SOURCE}^MR\rOBR|1|||85353-1^Vital signs^LN|||{now}\r",
             self.name, self.calls
         );
         for index in 0..self.results {
-            let (measure, value) =
-                vital(patient, turn * u64::from(self.results) + u64::from(index));
+            let (measure, value) = vital(number, turn * u64::from(self.results) + u64::from(index));
             let code = measure.loinc().unwrap_or_default();
             let unit = measure.unit();
             let set = index + 1;

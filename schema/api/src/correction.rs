@@ -23,7 +23,7 @@ pub struct MoveItemsRequest {
     /// The reason. Both records store it.
     pub reason: String,
     /// Return the result without changing anything.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
 
@@ -43,7 +43,7 @@ pub struct RetractItemsRequest {
     /// The reason.
     pub reason: String,
     /// Return the result without changing anything.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
 
@@ -65,7 +65,7 @@ pub struct SplitRecordRequest {
     /// The reason. Both records store it.
     pub reason: String,
     /// Return the result without changing anything.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
 
@@ -76,7 +76,7 @@ pub struct RevertRequest {
     /// The reason.
     pub reason: String,
     /// Return the result without changing anything.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
 

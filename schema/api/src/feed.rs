@@ -10,7 +10,7 @@ pub struct FeedReport {
     pub feed: String,
     /// Why the feed is stalled, without patient data. Null: it works. A stall expires after five
     /// minutes unless it is reported again.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stalled: Option<String>,
 }
 

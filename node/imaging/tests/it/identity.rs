@@ -1,6 +1,8 @@
 //! Images and the patient record: every instance is identified (ID-1), and queries and headers
 //! follow merges, corrections and moves.
 
+use std::time::Duration;
+
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
 use node_imaging::Page;
@@ -34,6 +36,16 @@ pub(crate) async fn studies(world: &World, keys: &[(Tag, &str)]) -> Vec<Attribut
     found.unwrap().matches
 }
 
+/// The retired record learns of a merge by a notice, shortly after the acknowledgement.
+async fn expect_no_study(world: &World, patient_id: &str) {
+    let poll = async {
+        while !studies(world, &[(tags::PATIENT_ID, patient_id)]).await.is_empty() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), poll).await.expect(patient_id);
+}
+
 async fn retrieved(world: &World) -> Vec<u8> {
     let found = world.archive.instances(&doctor(), &[study("1.2.3")]).await.unwrap();
     world.archive.retrieve(&found[0]).await.unwrap().expose().to_vec()
@@ -58,7 +70,7 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
     world.store(file.clone()).await;
     adt(world, ("A28", 1), KNOWN).await;
     adt(world, ("A40", 2), &format!("{KNOWN}\rMRG|4711^^^NORTH^MR")).await;
-    assert_eq!(studies(world, &[(tags::PATIENT_ID, "4711")]).await.len(), 0);
+    expect_no_study(world, "4711").await;
     assert_eq!(studies(world, &[(tags::PATIENT_NAME, "Heron*")]).await.len(), 1);
     let found = studies(world, &[(tags::PATIENT_ID, "5000"), NORTH]).await;
     assert_eq!(found[0].text(tags::PATIENT_BIRTH_DATE), "19580302");
@@ -81,7 +93,7 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
         assert_eq!(previous(&header).text(tags::PATIENT_NAME), "Canary^Ada");
     }
     adt(world, ("A37", 3), &format!("{KNOWN}\rPID|2||4711^^^NORTH^MR||Canary^Ada")).await;
-    assert_eq!(studies(world, &[(tags::PATIENT_ID, "5000")]).await.len(), 0);
+    expect_no_study(world, "5000").await;
     assert_eq!(studies(world, &[(tags::PATIENT_ID, "4711")]).await.len(), 1);
     assert_eq!(retrieved(world).await, file);
 }

@@ -59,8 +59,12 @@ const CLUSTERED: [&str; 13] = [
     "medulla upgrade",
 ];
 /// How examples begin that want a data directory that no node uses.
-const OFFLINE: [&str; 3] =
-    ["medulla doctor", "medulla audit verify --data", "medulla audit export --format log"];
+const OFFLINE: [&str; 4] = [
+    "medulla doctor --data",
+    "medulla doctor --reconcile --dry-run --data",
+    "medulla audit verify --data",
+    "medulla audit export --format log",
+];
 /// What has to be so before an example, beside the files that [`prepare`] writes: a backup and a
 /// merge wait until keys are renewed and shards have moved.
 const BEFORE: [(&str, &str); 6] = [

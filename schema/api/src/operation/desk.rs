@@ -33,7 +33,7 @@ pub(super) const SENDERS: &[Operation] = &[
         "/api/v1/feeds",
         "reportFeed",
         "Reports that a feed run by another process is stalled, or works again.",
-        json::<FeedReport>(r#"{"feed": "folder drop", "stalled": null}"#),
+        json::<FeedReport>(r#"{"feed": "folder drop", "stalled": "the folder is missing"}"#),
     ),
     get::<QuarantineList>(
         "/api/v1/quarantine",

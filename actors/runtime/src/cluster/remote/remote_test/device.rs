@@ -47,12 +47,12 @@ pub(super) fn commands(seed: &Seed) -> Vec<Command> {
     };
     let (observations, next) = (seed.observations(), seed.maybe(seed.number));
     let mut commands = vec![
-        Command::Notice(ended),
-        Command::Notice(DeviceNotice::Reattribute(scope.clone())),
-        Command::Reattribute(Box::new(StoredValues { scope, observations, next })),
         Command::RecordSamples { summary, observations: seed.observations() },
         Command::Associate { patient, at },
         Command::Dissociate { at },
+        Command::Notice(ended),
+        Command::Notice(DeviceNotice::Reattribute(scope.clone())),
+        Command::Reattribute(Box::new(StoredValues { scope, observations, next })),
         Command::SetInterval { interval_micros: seed.signed },
         Command::StoreResources { operation: seed.text.clone(), writes: seed.writes() },
         Command::Notice(seen),
