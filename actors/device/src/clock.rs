@@ -10,12 +10,13 @@ use schema_types::device::{ClockStep, SampleSummary};
 use schema_types::time::Timestamp;
 
 use crate::limits::{
-    BACKLOG_MICROS_MAX, CLOCK_DECAY_DIVISOR, CLOCK_STEP_MICROS, INITIAL_CONFIRMATION_MICROS,
-    LIVE_DELAY_MICROS_MAX, STEP_CONFIRMATION_MICROS, STEP_DRIFT_DIVISOR,
+    BACKLOG_MICROS_MAX, CLOCK_DECAY_DIVISOR, CLOCK_STEP_MICROS, GATEWAY_DELAY_MICROS_MAX,
+    INITIAL_CONFIRMATION_MICROS, LIVE_DELAY_MICROS_MAX, STEP_CONFIRMATION_MICROS,
+    STEP_DRIFT_DIVISOR,
 };
 use crate::state::{State, measured_at};
 
-/// What a batch shows of the device clock.
+/// The clock estimate after a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Assessment {
     /// Device clock minus hospital clock after the batch, microseconds.
@@ -61,8 +62,10 @@ pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observatio
     let drift = |step: &ClockStep| seen.saturating_sub(step.offset_micros).saturating_abs();
     if let Some(open) = state.clock_step.filter(|open| drift(open) <= LIVE_DELAY_MICROS_MAX) {
         let elapsed = summary.received_at.micros_since(open.since);
+        // A backlog of the former patient that is sent at its own pace has a constant lag too.
+        let is_harmless = open.is_initial && !changes_patient(state, dated, summary.received_at);
         let needed =
-            if open.is_initial { INITIAL_CONFIRMATION_MICROS } else { STEP_CONFIRMATION_MICROS };
+            if is_harmless { INITIAL_CONFIRMATION_MICROS } else { STEP_CONFIRMATION_MICROS };
         if elapsed >= needed && drift(&open) <= elapsed / STEP_DRIFT_DIVISOR {
             return Assessment { confirmed: Some(open), ..settled(seen.max(open.offset_micros)) };
         }
@@ -101,6 +104,21 @@ pub fn offset_after(state: &State, summary: &SampleSummary) -> i64 {
         return seen;
     }
     estimate - (estimate - seen) / CLOCK_DECAY_DIVISOR
+}
+
+/// Whether dating a value at `to` instead of `from` takes it away from a patient.
+fn changes_patient(state: &State, from: Timestamp, to: Timestamp) -> bool {
+    measured_at(state, from).is_some_and(|patient| measured_at(state, to) != Some(patient))
+}
+
+/// The time of a measurement on the hospital's clock. A short constant lag may be the delay of a
+/// gateway instead of a slow clock, so it never takes a value away from a patient (ID-1).
+#[must_use]
+pub fn measured_time(state: &State, stated: Timestamp, offset_micros: i64) -> Timestamp {
+    let at = corrected(stated, offset_micros);
+    let lag_micros = offset_micros.saturating_neg();
+    let may_be_delay = LIVE_DELAY_MICROS_MAX < lag_micros && lag_micros <= GATEWAY_DELAY_MICROS_MAX;
+    if may_be_delay && changes_patient(state, stated, at) { stated } else { at }
 }
 
 /// A time of the device's clock on the hospital's clock.

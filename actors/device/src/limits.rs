@@ -33,11 +33,16 @@ pub const CLOCK_STEP_MICROS: i64 = 5 * MICROS_PER_MINUTE;
 /// is further behind the estimated clock is a backlog, or shows a clock that was set back.
 pub const LIVE_DELAY_MICROS_MAX: i64 = 5 * MICROS_PER_SECOND;
 
+/// The longest constant lag that may be the delay of a gateway instead of a slow clock,
+/// microseconds.
+pub const GATEWAY_DELAY_MICROS_MAX: i64 = MICROS_PER_MINUTE;
+
 /// How long batches must stay behind by the same amount to confirm that the clock was set back,
 /// microseconds.
 pub const STEP_CONFIRMATION_MICROS: i64 = MICROS_PER_MINUTE;
 
-/// The same for the first batches of a device, which contradict no estimate.
+/// The same for the first batches of a device, which contradict no estimate, unless their
+/// timestamps lie in another patient's association.
 pub const INITIAL_CONFIRMATION_MICROS: i64 = MICROS_PER_SECOND;
 
 /// A lag counts as constant if it changes by at most one part in this many of the time that passes.

@@ -113,7 +113,7 @@ pub async fn take_batch(
     let list: Vec<Value> =
         message.observations.iter().map(|observation| observation.expose().clone()).collect();
     let batch = (&list[..], is_named, message.part);
-    let (observations, _) = observations(gateway, &device, batch, &summary)?;
+    let (mut observations, _) = observations(gateway, &device, batch, &summary)?;
     if message.device_time.is_none() && received.delay != Delay::None {
         let stored = (&device, digest, is_named);
         if Box::pin(attribution::is_undated_repeat(gateway, stored, received.delay)).await? {
@@ -121,9 +121,8 @@ pub async fn take_batch(
         }
     }
     if let Some(name) = &message.patient {
-        let times = observations.iter().map(|one| one.effective_at).collect();
-        let named = [(NamedPatient::Name(name.clone()), times)];
-        Box::pin(check_patients(gateway, &device, &summary, &named)).await?;
+        let named = [(NamedPatient::Name(name.clone()), 0..observations.len())];
+        Box::pin(check_patients(gateway, (&device, &summary), &named, &mut observations)).await?;
     }
     let curves = curves(&observations);
     let ids = observations.iter().map(|one| one.id.as_str().to_owned()).collect();
@@ -226,7 +225,7 @@ pub(crate) fn observations(
             return Err(problems.into());
         }
         let facts = extract(&resource, &context);
-        attribution::note_subject(&mut named, &facts);
+        attribution::note_subject(&mut named, &facts, found.len());
         for mut observation in facts.observations {
             let position = format!("{place}.{}", observation.provenance.position);
             observation.provenance.position = position;

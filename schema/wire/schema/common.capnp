@@ -84,6 +84,7 @@ struct Observation {
   flags @20 :List(Text);  # abnormal flags as sent
   referenceRange @21 :Text;  # as sent; may be empty
   note @22 :Text;  # notes, one a line; may be empty
+  namedPatient @23 :EntityId;  # as named by a device's message; null: none
 }
 
 struct Location {

@@ -16,6 +16,7 @@ use schema_types::time::Timestamp;
 
 use super::routing::Deliveries;
 use crate::Device;
+use crate::clock;
 use crate::command::{Reply, StoredValues};
 use crate::event::Event;
 use crate::limits::CLOCK_STEP_MICROS;
@@ -86,12 +87,16 @@ pub(super) fn decide_reattribute(
     let holder = Some(&scope.holder).filter(|holder| *holder != context.entity);
     let (mut deliveries, mut count) = (Deliveries::default(), 0_u32);
     for mut observation in observations {
-        let effective_at = observation.effective_at.plus_micros(scope.shift_micros);
-        let owner = measured_at(state, effective_at);
+        let offset_micros = scope.shift_micros.saturating_neg();
+        let effective_at = clock::measured_time(state, observation.effective_at, offset_micros);
+        let mut owner = measured_at(state, effective_at);
+        if observation.details.named_patient.as_ref().is_some_and(|named| owner != Some(named)) {
+            owner = holder;
+        }
         if owner != holder {
             deliveries.add(holder, withdrawn(&observation));
             observation.id = moved_observation_id(&observation.id, owner.unwrap_or(context.entity));
-        } else if scope.shift_micros == 0 {
+        } else if effective_at == observation.effective_at {
             continue;
         }
         observation.effective_at = effective_at;

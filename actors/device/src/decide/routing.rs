@@ -42,8 +42,8 @@ impl<'a> Deliveries<'a> {
     }
 }
 
-/// Stores an observation of nobody beside the journal. It stays out of the live state, so that a
-/// device that nobody wears cannot fill it; the index row finds it.
+/// Stores an observation without a patient beside the journal. It stays out of the live state, so
+/// that an unassociated device cannot fill it; the index row finds it.
 fn keep(context: &Context<'_>, observation: Observation) -> [Effect; 2] {
     let (resource_type, id) = ("Observation".to_owned(), observation.id.as_str().to_owned());
     let meta = ResourceMeta {

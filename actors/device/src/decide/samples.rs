@@ -106,7 +106,8 @@ fn route<'a>(
 ) -> Deliveries<'a> {
     let mut deliveries = Deliveries::default();
     for mut observation in observations {
-        observation.effective_at = clock::corrected(observation.effective_at, clock_offset_micros);
+        observation.effective_at =
+            clock::measured_time(state, observation.effective_at, clock_offset_micros);
         observation.device = Some(context.entity.clone());
         deliveries.add(measured_at(state, observation.effective_at), observation);
     }

@@ -63,3 +63,27 @@ fn dev_3_a_constant_lag_confirms_a_clock_step_and_recalls_its_values() {
     assert_eq!((scope.from, scope.to), (at(6_400), at(6_430).plus_micros(1)));
     harness.assert_replay();
 }
+
+#[test]
+fn dev_3_a_backlog_at_its_own_pace_stays_with_the_former_patient_id_1() {
+    let mut harness = moved_device();
+    for second in 0..30 {
+        let decision = send(&mut harness, 9_100 + second, 10_000 + second);
+        assert_eq!(routed(&decision), (patient("p1"), at(9_100 + second)), "{second}");
+    }
+    assert_eq!(routed(&send(&mut harness, 10_031, 10_032)).0, patient("p2"));
+    assert_eq!(harness.state.clock_step, None);
+}
+
+#[test]
+fn dev_3_a_steady_gateway_delay_changes_no_patient_id_1() {
+    let mut harness = Harness::default();
+    harness.associate("p1", 0);
+    for second in (1_000..1_100).step_by(10) {
+        send(&mut harness, second - 8, second);
+    }
+    assert_eq!(harness.state.clock_offset_micros, -8_000_000);
+    harness.associate("p2", 1_100);
+    assert_eq!(routed(&send(&mut harness, 1_095, 1_103)), (patient("p1"), at(1_095)));
+    assert_eq!(routed(&send(&mut harness, 1_101, 1_109)), (patient("p2"), at(1_109)));
+}

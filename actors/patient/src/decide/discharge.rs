@@ -1,4 +1,4 @@
-//! Discharge and death end the patient's device associations at the time of the event (PAT-14). The
+//! Discharge, death and a cancelled admission end the patient's device associations (PAT-14). The
 //! device owns the association: it ends it on a notice, and confirms that with one of its own.
 //!
 //! The survivor of a merge decides for all its records, since only it has all their stays.
@@ -72,8 +72,24 @@ fn stays<'a>(
     own.map(Stay::of).chain(merged.map(|movements| Stay::of(&stay_of(movements.clone())))).collect()
 }
 
+/// Whether a command cancelled the open stay that a device belongs to, and no other continues.
+fn is_stay_cancelled(
+    (before, after): (&[Stay], &[Stay]),
+    since: Timestamp,
+    now: Timestamp,
+) -> bool {
+    let is_cancellation =
+        |stay: &Stay| stay.status == EncounterStatus::Cancelled && !before.contains(stay);
+    let is_over = |stay: &Stay| {
+        stay.status == EncounterStatus::Open
+            && stay.includes(since)
+            && !after.iter().any(|other| other == stay || other.continues(stay, now))
+    };
+    after.iter().any(is_cancellation) && before.iter().any(is_over)
+}
+
 /// Notifies each device whose association is over by what this command recorded: a discharge, a
-/// death, or an association that was entered after one of them.
+/// death, an association that was entered after one of them, or a cancelled admission.
 pub(super) fn end_associations(draft: &mut Draft<'_>) {
     let (this, base) = (draft.context.entity, draft.base);
     let own = draft.devices().iter().map(|(device, since)| (this, device, *since));
@@ -105,7 +121,8 @@ pub(super) fn end_associations(draft: &mut Draft<'_>) {
         });
         let death = died_at.filter(|at| is_death_new || is_new && *at > since);
         let death = death.map(|at| if at == DECEASED_AT_UNKNOWN { now } else { at });
-        if let Some(at) = discharges.chain(death).min() {
+        let cancellation = is_stay_cancelled((&before, &stays), since, now).then_some(now);
+        if let Some(at) = discharges.chain(death).chain(cancellation).min() {
             let (patient, at) = (patient.clone(), at.min(now));
             notices.push((device.clone(), DeviceNotice::AssociationEnded { patient, since, at }));
         }

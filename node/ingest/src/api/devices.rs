@@ -271,10 +271,10 @@ pub(crate) async fn samples(
     let summary = summary(app, &posted)?;
     let list = posted.body.get("observations").and_then(Value::as_array);
     let list = list.ok_or_else(|| ApiError::bad_request("observations is a list"))?;
-    let (observations, named) = observations(&app.gateway, &device, (list, true, 0), &summary)?;
+    let (mut observations, named) = observations(&app.gateway, &device, (list, true, 0), &summary)?;
     let summary =
         SampleSummary { samples: u32::try_from(observations.len()).unwrap_or(u32::MAX), ..summary };
-    Box::pin(check_patients(&app.gateway, &device, &summary, &named)).await?;
+    Box::pin(check_patients(&app.gateway, (&device, &summary), &named, &mut observations)).await?;
     let (gateway, curves) = (&app.gateway, curves(&observations));
     let wanted = Command::RecordSamples { summary, observations };
     let answered = command::<Device>(gateway, asked, &posted, device.clone(), wanted).await?;

@@ -3,6 +3,7 @@
 //! stored state, and run only for such messages.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use actors_device::state::{is_owner_certain, measured_at};
 use actors_device::{Device, clock};
@@ -11,6 +12,7 @@ use actors_patient::limits::LINK_DEPTH_MAX;
 use actors_runtime::{SubmitError, entity_ref};
 use actors_store::{Snapshot, keys};
 use schema_fhir::{FhirFacts, Reference};
+use schema_types::clinical::Observation;
 use schema_types::device::SampleSummary;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, MessageDigest};
@@ -44,15 +46,19 @@ pub(crate) enum NamedPatient {
     Identifier(String, Phi<String>),
 }
 
-/// A named patient, and the times of the values that name them, on the device clock.
-pub(crate) type Claim = (NamedPatient, Vec<Timestamp>);
+/// A named patient, and the positions in their batch of the observations that name them.
+pub(crate) type Claim = (NamedPatient, Range<usize>);
+
+const OTHER_PATIENT: &str = "the message names another patient than the device's association";
+const UNKNOWN_PATIENT: &str =
+    "the device has no association, and the message names an unknown or ambiguous patient";
 
 fn unattributed(reason: &str) -> ApiError {
     ApiError::new(ErrorCode::DeviceValueUnattributed, reason)
 }
 
-/// Adds the subject of an Observation, if it is a patient.
-pub(super) fn note_subject(claims: &mut Vec<Claim>, facts: &FhirFacts) {
+/// Adds the subject of an Observation, if it is a patient. Its values start at position `first`.
+pub(super) fn note_subject(claims: &mut Vec<Claim>, facts: &FhirFacts, first: usize) {
     let named = match &facts.patient_reference {
         Some(Reference::Local { resource_type: "Patient", id }) => {
             NamedPatient::Name(Phi::new(id.clone()))
@@ -62,10 +68,10 @@ pub(super) fn note_subject(claims: &mut Vec<Claim>, facts: &FhirFacts) {
         }
         Some(_) | None => return,
     };
-    let times = facts.observations.iter().map(|one| one.effective_at);
+    let end = first + facts.observations.len();
     match claims.last_mut() {
-        Some((last, earlier)) if *last == named => earlier.extend(times),
-        Some(_) | None => claims.push((named, times.collect())),
+        Some((last, earlier)) if *last == named && earlier.end == first => earlier.end = end,
+        Some(_) | None => claims.push((named, first..end)),
     }
 }
 
@@ -98,15 +104,16 @@ pub(super) async fn is_undated_repeat(
     Err(unattributed("the message was delayed or retained and has no timestamp"))
 }
 
-/// Rejects values that name another patient than the one associated when they were measured.
+/// Rejects values that name another patient than the one associated when they were measured, and
+/// records the named patient in the others, so that a later association cannot contradict it.
 ///
 /// # Errors
-/// `MED-DEV-002` for such a conflict.
+/// `MED-DEV-002` for such a conflict, and when neither name nor association identifies a patient.
 pub(crate) async fn check_patients(
     gateway: &Gateway,
-    device: &EntityId,
-    summary: &SampleSummary,
+    (device, summary): (&EntityId, &SampleSummary),
     claims: &[Claim],
+    observations: &mut [Observation],
 ) -> Result<(), ApiError> {
     if claims.is_empty() {
         return Ok(());
@@ -117,20 +124,29 @@ pub(crate) async fn check_patients(
         true => 0,
         false => clock::assess(state, summary, &[]).offset_micros,
     };
-    for (named, times) in claims {
+    for (named, positions) in claims {
+        let (bearers, is_known) = resolve(gateway, &*snapshot, named).await?;
         let mut candidates = BTreeSet::new();
-        for patient in resolve(gateway, &*snapshot, named).await? {
+        for patient in bearers {
             candidates.insert(survivor(gateway, &*snapshot, patient).await?);
         }
-        let mut owners = BTreeSet::new();
-        for at in times {
-            owners.extend(measured_at(state, clock::corrected(*at, offset_micros)).cloned());
-        }
-        for owner in owners {
-            if !candidates.contains(&survivor(gateway, &*snapshot, owner).await?) {
-                let reason = "the message names another patient than the device's association";
-                return Err(unattributed(reason));
-            }
+        let mut confirmed = None;
+        for observation in observations.get_mut(positions.clone()).unwrap_or_default() {
+            let at = clock::measured_time(state, observation.effective_at, offset_micros);
+            let patient = match measured_at(state, at) {
+                Some(owner) if confirmed == Some(owner) => owner,
+                Some(owner) => {
+                    if !candidates.contains(&survivor(gateway, &*snapshot, owner.clone()).await?) {
+                        return Err(unattributed(OTHER_PATIENT));
+                    }
+                    *confirmed.insert(owner)
+                }
+                None => {
+                    let only = candidates.first().filter(|_| is_known && candidates.len() == 1);
+                    only.ok_or_else(|| unattributed(UNKNOWN_PATIENT))?
+                }
+            };
+            observation.details.named_patient = Some(patient.clone());
         }
     }
     Ok(())
@@ -150,25 +166,27 @@ pub(crate) async fn is_associated(
     Ok(measured_at(&known.state, at).is_some())
 }
 
+/// The records that a name can mean, and whether they exist.
 async fn resolve(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
     named: &NamedPatient,
-) -> Result<Vec<EntityId>, SubmitError> {
+) -> Result<(Vec<EntityId>, bool), SubmitError> {
     Ok(match named {
         NamedPatient::Name(name) => match patient_named(gateway, snapshot, name.expose()).await? {
-            NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => vec![patient],
+            NameMatch::Somebody(patient) => (vec![patient], true),
+            NameMatch::Nobody(patient) => (vec![patient], false),
             // A number that several authorities assigned confirms each of its bearers.
             NameMatch::Several(_) => {
                 let bearers =
                     identified::patients(gateway, snapshot, (None, name.expose())).await?;
-                bearers.into_iter().collect()
+                (bearers.into_iter().collect(), true)
             }
         },
         NamedPatient::Identifier(system, value) => {
             let system = Some(system.as_str()).filter(|system| !system.is_empty());
             let bearers = identified::patients(gateway, snapshot, (system, value.expose())).await?;
-            bearers.into_iter().collect()
+            (bearers.into_iter().collect(), true)
         }
     })
 }

@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::ids::EntityId;
 use crate::phi::Phi;
 use crate::time::Timestamp;
 
@@ -153,6 +154,9 @@ pub struct ResultDetails {
     pub reference_range: String,
     /// Notes on the result, one a line.
     pub note: Phi<String>,
+    /// The patient that a device's message named. The value never moves to another one (DEV-10).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub named_patient: Option<EntityId>,
 }
 
 impl ResultDetails {

@@ -38,7 +38,8 @@ pub(super) const VALUES: [&str; 9] = [
     "data",
     "metrics",
 ];
-pub(super) const PATIENTS: [&str; 4] = ["patient", "patientid", "mrn", "patientmrn"];
+pub(super) const PATIENTS: [&str; 7] =
+    ["patient", "patientid", "mrn", "patientmrn", "subject", "subjectid", "medicalrecordnumber"];
 pub(super) const RESULTS: [&str; 2] = ["value", "val"];
 /// Numbers that describe the gateway or its connection.
 pub(super) const HOUSEKEEPING: [&str; 16] = [

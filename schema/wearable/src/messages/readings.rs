@@ -49,15 +49,12 @@ impl Header {
         let battery = names::first(members, &names::BATTERIES).and_then(Value::as_f64);
         let battery = battery.filter(|percent| (0.0..=100.0).contains(percent));
         let battery = battery.and_then(|percent| format!("{percent:.0}").parse().ok());
-        let patient = names::first(members, &names::PATIENTS).and_then(Value::as_object);
-        let patient = patient.and_then(|patient| names::first(patient, &["mrn", "id"]));
         Ok(Self {
             device: text(&devices.collect::<Vec<_>>()).or_else(|| self.device.clone()),
             sequence: sequence.or(self.sequence),
             time: time.transpose()?.or(self.time),
             battery_percent: battery.or(self.battery_percent),
-            patient: (patient.map(plain_text).or_else(|| text(&names::PATIENTS)))
-                .or_else(|| self.patient.clone()),
+            patient: named_patient(members).or_else(|| self.patient.clone()),
         })
     }
 }
@@ -143,6 +140,20 @@ impl Readings {
             }
         }
     }
+}
+
+/// The patient that an object names: by a number, or by an object such as a FHIR Reference. A form
+/// that is not understood is returned as it is, so that it matches no patient.
+fn named_patient(members: &Map<String, Value>) -> Option<String> {
+    let mut value = names::first(members, &names::PATIENTS)?;
+    while let Some(inner) = value.as_object() {
+        let parts = ["mrn", "id", "patientid", "reference", "identifier", "value"];
+        let Some(part) = names::first(inner, &parts) else { break };
+        value = part;
+    }
+    let name = Some(value).filter(|value| !value.is_null()).map(plain_text)?;
+    let name = name.strip_prefix("Patient/").unwrap_or(&name);
+    (!name.is_empty()).then(|| name.to_owned())
 }
 
 fn plain_text(value: &Value) -> String {

@@ -117,9 +117,13 @@ fn write_details(mut builder: wire::observation::Builder<'_>, details: &ResultDe
     }
     put_text!(builder.set_reference_range, details.reference_range.as_str());
     put_text!(builder.set_note, details.note.expose().as_str());
+    if let Some(patient) = &details.named_patient {
+        write_entity(builder.init_named_patient(), patient);
+    }
 }
 
 fn read_details(reader: wire::observation::Reader<'_>) -> Result<ResultDetails, WireError> {
+    let named_patient = reader.has_named_patient().then(|| read_entity(reader.get_named_patient()));
     Ok(ResultDetails {
         stated_at: Timestamp::from_unix_micros(reader.get_stated_at_unix_micros()),
         bound: read_bound(reader.get_bound())?,
@@ -127,6 +131,7 @@ fn read_details(reader: wire::observation::Reader<'_>) -> Result<ResultDetails, 
         flags: read_texts(reader.get_flags()?)?,
         reference_range: read_text(reader.get_reference_range())?,
         note: Phi::new(read_text(reader.get_note())?),
+        named_patient: named_patient.transpose()?,
     })
 }
 

@@ -193,6 +193,38 @@ async fn dev_10_conflicting_and_undated_values_are_quarantined() {
 }
 
 #[tokio::test]
+async fn dev_10_a_value_that_names_its_patient_moves_to_no_other() {
+    let node = ward().await;
+    let path = "/api/v1/files?format=device-messages&source=recorder";
+    let post = async |line: Value| node.send("POST", path, TREATS, line.to_string()).await;
+    let line = |time, value: u32, subject: Value| json!({ "device": "mon", "ts": at(time), "hr": value, "subject": subject });
+    for other in [json!("Patient/p2"), json!({ "identifier": { "value": "MRN-p2" } })] {
+        assert_eq!(post(line("23:00", 90, other)).await.code(), "MED-DEV-002");
+    }
+    assert_eq!(post(line("19:00", 90, json!("unknown"))).await.code(), "MED-DEV-002");
+    for (time, value) in [("19:00", 71), ("23:00", 72)] {
+        let named = line(time, value, json!({ "reference": "Patient/p1" }));
+        assert!(post(named).await.status.is_success());
+    }
+    send(&node, &[rate(80, "23:10")]).await.expect(200);
+    associate(&node, "p1", "18:00").await;
+    expect_values(&node, "p1", &[71, 72, 80]).await;
+    associate(&node, "p2", "18:00").await;
+    expect_values(&node, "p2", &[80]).await;
+    expect_values(&node, "p1", &[71, 72]).await;
+}
+
+#[tokio::test]
+async fn pat_14_a_cancelled_admission_ends_the_association() {
+    let node = ward().await;
+    stay(&node, ("ward", "p1", "IMP"), None).await;
+    let mut cancelled = node.get("/fhir/Encounter/ward").await.at("").clone();
+    cancelled["status"] = json!("cancelled");
+    node.put("/fhir/Encounter/ward", &cancelled).await.expect(200);
+    expect_association(&node, None).await;
+}
+
+#[tokio::test]
 async fn an_observation_that_names_only_a_device_reaches_its_patient() {
     let node = ward().await;
     let mut measured = rate(77, "23:00");

@@ -148,6 +148,7 @@ pub(crate) fn troponin() -> Observation {
             flags: vec!["HH".to_owned(), "*".to_owned()],
             reference_range: "0 - 14".to_owned(),
             note: Phi::new("Called to the ward.\nGrüße".to_owned()),
+            named_patient: None,
         },
         ..creatinine()
     }

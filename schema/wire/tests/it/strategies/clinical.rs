@@ -61,6 +61,7 @@ impl Tape {
             flags: self.list(Self::text),
             reference_range: self.text(),
             note: Phi::new(self.text()),
+            named_patient: self.option(Self::entity),
         }
     }
 
