@@ -43,6 +43,9 @@ const CODE_WORDS: &str = "alpha alfa bravo charlie delta echo foxtrot golf hotel
 const NEWBORN_WORDS: &str = "baby babyboy babygirl boy girl newborn infant neonate twin triplet \
     bb bg nb neugeborenes säugling zwilling";
 
+/// Endings that make a newborn's temporary name of the mother's given name.
+const POSSESSIVES: [&str; 3] = ["sgirl", "sboy", "sbaby"];
+
 /// Classifies a name. `birth` is the birth date that was stated with it.
 pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> NameKind {
     let (family, given) = (words(family), words(given));
@@ -54,11 +57,22 @@ pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> Name
     if is_alias {
         return NameKind::Unidentified;
     }
-    if !given.iter().any(|word| newborn_word(word).is_some()) {
+    // "Hale Twin A^Girl"
+    let marked = family.iter().skip(1).skip_while(|word| !matches!(&***word, "twin" | "triplet"));
+    let words: Vec<&String> = given.iter().chain(marked).collect();
+    if !words.iter().any(|word| newborn_word(word).is_some()) {
         return NameKind::Real;
     }
     let order = |word: &String| birth_order(newborn_word(word).unwrap_or(word));
-    NameKind::Newborn(given.iter().find_map(order))
+    NameKind::Newborn(words.into_iter().find_map(order))
+}
+
+/// The mother's given name in a newborn's temporary name: `wendy` in `WendysGirlA`.
+pub(crate) fn mother(given: &str) -> Option<String> {
+    words(given).iter().find_map(|word| {
+        let (name, _) = POSSESSIVES.iter().find_map(|end| stem(word).rsplit_once(end))?;
+        (!name.is_empty()).then(|| name.to_owned())
+    })
 }
 
 fn words(text: &str) -> Vec<String> {
@@ -76,14 +90,15 @@ fn stem(word: &str) -> &str {
 fn newborn_word(word: &str) -> Option<&str> {
     let is_newborn = |word: &str| {
         NEWBORN_WORDS.split(' ').any(|known| known == word)
-            || ["sgirl", "sboy", "sbaby"].iter().any(|end| word.ends_with(end))
+            || POSSESSIVES.iter().any(|end| word.ends_with(end))
     };
     if is_newborn(stem(word)) {
         return Some(word.trim_matches(char::is_alphabetic));
     }
     let (rest, marker) = word.split_at_checked(word.len().checked_sub(1)?)?;
     // "Boyd" and "Twina" are names.
-    (rest.len() > 4 && is_newborn(rest) && birth_order(marker).is_some()).then_some(marker)
+    let is_marked = rest.len() > 4 && is_newborn(rest) || matches!(rest, "bb" | "bg");
+    (is_marked && birth_order(marker).is_some()).then_some(marker)
 }
 
 fn birth_order(marker: &str) -> Option<u8> {

@@ -16,7 +16,7 @@ use identifier::{Link, record_numbers_differ};
 pub use demographics::{Traits, contradiction, overrides_record_number};
 pub use identifier::{IdentifierKind, PatientIdentifier};
 
-/// What an input may do to the demographics of its patient.
+/// The changes that an input may make to the demographics of its patient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Intent {
     /// It only names its patient: a result, document, claim, image or table row.
@@ -103,7 +103,7 @@ pub struct Candidate {
     pub identifiers: Vec<PatientIdentifier>,
     /// The demographics of each record; there are several after a merge.
     pub records: Vec<Traits>,
-    /// What the input may do to this patient's demographics.
+    /// The changes that the input may make to this patient's demographics.
     pub intent: Intent,
 }
 
@@ -181,7 +181,10 @@ pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction>
     if let Some(link) = link {
         return assess(subject, (0, candidate), link).objection;
     }
-    let (support, contradicted) = compare(subject, candidate, candidate.intent);
+    // Without a common identifier, a correction cannot be told from a sibling.
+    let intent =
+        if own.is_empty() || theirs.is_empty() { candidate.intent } else { Intent::Reference };
+    let (support, contradicted) = compare(subject, candidate, intent);
     let has_placeholder = own.iter().any(|one| theirs.iter().any(|other| one.is_same(other)));
     // An id of another system may equal one of ours by chance.
     let is_doubtful = candidate.intent == Intent::Reference && support < Support::Neutral;

@@ -77,6 +77,13 @@ impl Name {
         self.words.first().map_or("", String::as_str)
     }
 
+    /// The words that another name lacks, without particles.
+    pub(crate) fn without(&self, other: &Self) -> Self {
+        let is_own =
+            |word: &&String| !other.words.contains(word) && !PARTICLES.contains(&word.as_str());
+        Self::of(self.words.iter().filter(is_own).cloned().collect())
+    }
+
     /// The words that make a name: without its small ones, unless there are no others.
     fn main_words(&self) -> impl Iterator<Item = &str> {
         let words = self.words.iter().map(String::as_str);

@@ -4,7 +4,7 @@
 /// Words that stand for a missing identifier, without punctuation.
 const WORDS: &str = "unknown unk none null nil na nv nk notknown notavailable notapplicable \
     notprovided noid nomrn missing pending refused declined temp tbd dummy default anon \
-    anonymous anonymized anonymised selfpay uninsured unbekannt keine ohne";
+    anonymous anonymized anonymised selfpay uninsured newborn baby trauma unbekannt keine ohne";
 
 /// Social security numbers that were printed on specimen cards or are common examples.
 const SPECIMENS: [&str; 4] = ["078051120", "219099999", "111223333", "123121234"];
@@ -40,8 +40,11 @@ pub(crate) fn is_secondary_placeholder(value: &str) -> bool {
         || SPECIMENS.contains(&value)
 }
 
-/// Whether a spreadsheet has rounded a long number, as in `1.23E+11`.
-pub(crate) fn is_rounded(text: &str) -> bool {
+/// Whether a spreadsheet has rounded a long number, as in `1.23E+11`, or written an error value.
+pub(crate) fn is_spreadsheet_damage(text: &str) -> bool {
+    if text.starts_with('#') && text.ends_with(['!', '?']) {
+        return true;
+    }
     let is_number = |part: &str| {
         !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte))
     };

@@ -91,7 +91,8 @@ impl<'a> Insured<'a> {
     fn identifiers(&self) -> Vec<Value> {
         let (kind, number) = self.party.number();
         let (social, own) = if is_social(kind) { (number, "") } else { ("", number) };
-        let mut found = self.known_by_policy();
+        let mut found: Vec<Value> = self.dependent_in_full().into_iter().collect();
+        found.extend(self.known_by_policy());
         if !self.is_subscriber && !own.is_empty() && own != self.policy {
             found.insert(0, member_number(own, self.payer));
         }
@@ -115,6 +116,17 @@ impl<'a> Insured<'a> {
             found.extend(Self { is_subscriber: true, ..*self }.insured_person(self.policy));
         }
         found
+    }
+
+    /// Policy and all given names of a dependent who has several: siblings may share the first.
+    fn dependent_in_full(&self) -> Option<Value> {
+        let segment = self.party.segment;
+        let given = [segment.at(4), segment.at(5)].join(" ");
+        let has_several = given.split_whitespace().nth(1).is_some();
+        let (policy, family) = (self.policy.to_uppercase(), plain(segment.at(3)));
+        let value = format!("{policy}/{family}/{}/dependent-in-full", plain(&given));
+        (!self.is_subscriber && !policy.is_empty() && has_several)
+            .then(|| identifier(systems::INSURED, &value))
     }
 
     /// Policy and name, as claims and payments repeat them. A father and his son of the same name

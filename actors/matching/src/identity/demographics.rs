@@ -1,12 +1,14 @@
 //! Compares the demographics of an input with those of a record that its identifier leads to.
 //! Unlike [`crate::compare`] it looks for contradictions, not for a probability.
 
+use std::borrow::Cow;
+
 use schema_types::patient::{AdministrativeSex, PersonName};
 
 use super::identifier::{PatientIdentifier, record_numbers_differ};
 use super::{Contradiction, Intent};
 use crate::agreement::Agreement;
-use crate::alias::{NameKind, classify};
+use crate::alias::{NameKind, classify, mother};
 use crate::birth::Birth;
 use crate::limits::{GIVEN_NAMES_MAX, NUMBERS_MAX, OTHER_NAMES_MAX};
 use crate::names::{self, Name, Suffix, compare_family, compare_given};
@@ -39,6 +41,8 @@ struct ComparedName {
     given: Name,
     suffix: Option<Suffix>,
     kind: NameKind,
+    /// The mother's given name, if a newborn's temporary name contains it.
+    mother: Name,
     /// All letters and digits, including those of words that are no names.
     verbatim: String,
 }
@@ -123,18 +127,34 @@ impl ComparedName {
         let kind = classify(&name.family, &all_given, birth);
         let (family, mut given, suffix) =
             names::read(&name.family, given.iter().map(String::as_str));
+        let mut of_mother = Name::default();
         if matches!(kind, NameKind::Newborn(_)) {
             given = Name::default();
+            of_mother = names::read("", mother(&all_given).as_deref().into_iter()).1;
         }
         let suffix = suffix.or_else(|| names::read_suffix(&name.suffix));
         let verbatim = normalize(&format!("{}{all_given}", name.family));
-        Self { family, given, suffix, kind, verbatim }
+        Self { family, given, suffix, kind, mother: of_mother, verbatim }
+    }
+
+    /// The given name. If the whole name stands in the family name, as in `HALE NORA`, it is the
+    /// part that the other family name lacks.
+    fn given_beside(&self, other: &Self) -> Cow<'_, Name> {
+        let is_unsplit = self.given.is_empty() && self.family.words.len() > 1;
+        match is_unsplit && self.kind == NameKind::Real {
+            true => Cow::Owned(self.family.without(&other.family)),
+            false => Cow::Borrowed(&self.given),
+        }
     }
 
     /// Family name, given name and suffix; exchanged names count as the same.
     fn compare(&self, other: &Self) -> [Agreement; 3] {
         let family = tolerant(compare_family, &self.family, &other.family);
-        let mut given = tolerant(compare_given, &self.given, &other.given);
+        let mut given =
+            tolerant(compare_given, &self.given_beside(other), &other.given_beside(self));
+        if differs(tolerant(compare_given, &self.mother, &other.mother)) {
+            given = Agreement::Different;
+        }
         let second = |name: &Self| name.given.words.get(1).and_then(|word| word.chars().next());
         if matches!((second(self), second(other)), (Some(a), Some(b)) if a != b) {
             // Siblings may share their first given name.
@@ -287,7 +307,11 @@ impl<'a> Differences<'a> {
         if differs(self.birth) {
             return Some(Contradiction::BirthDate);
         }
-        if differs(self.given) || differs(self.family) && !(agrees(self.given) || is_born_then) {
+        if differs(self.given) || differs(self.family) && !agrees(self.given) {
+            return Some(Contradiction::Name);
+        }
+        // The mother's number on her newborn.
+        if self.is_new_newborn_name() && self.birth == Agreement::Missing {
             return Some(Contradiction::Name);
         }
         if self.may_be_twin() && weight(self.given) > 0 {
@@ -295,7 +319,8 @@ impl<'a> Differences<'a> {
         }
         // Without a comparable given name, nothing outweighs another sex.
         let is_named = !self.input.names.is_empty() && !self.record.names.is_empty();
-        if differs(self.sex) && is_named && !agrees(self.given) && !self.is_name_on_record {
+        let is_doubtful = is_named || !agrees(self.birth);
+        if differs(self.sex) && is_doubtful && !agrees(self.given) && !self.is_name_on_record {
             return Some(Contradiction::Demographics);
         }
         let suffix = if is_born_then { 1 } else { WEIGHT_LIMIT };
@@ -326,12 +351,32 @@ impl<'a> Differences<'a> {
             }
             Agreement::Close => has_other_name,
             Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => {
-                has_other_name && has_other_number
+                has_other_name && (has_other_number || self.has_no_common_identifier())
+                    || has_other_name && self.is_new_newborn_name()
+                    || differs(self.given) && self.input.has_temporary_name()
                     || self.may_be_twin() && differs(self.given)
                     || [self.family, self.given, self.sex].into_iter().all(differs)
             }
         };
         is_other.then_some(Contradiction::Demographics)
+    }
+
+    /// Whether the input has a newborn's temporary name, and the record only real ones.
+    fn is_new_newborn_name(&self) -> bool {
+        let has_only = |one: &Traits, is_kind: fn(NameKind) -> bool| {
+            !one.names.is_empty() && one.names.iter().all(|name| is_kind(name.kind))
+        };
+        has_only(self.input, |kind| matches!(kind, NameKind::Newborn(_)))
+            && has_only(self.record, |kind| kind == NameKind::Real)
+    }
+
+    /// Whether both have identifiers, and no value other than a placeholder is common.
+    fn has_no_common_identifier(&self) -> bool {
+        let (own, theirs) = (&self.input.identifiers, &self.record.identifiers);
+        let is_common = |one: &PatientIdentifier| {
+            !one.is_placeholder() && theirs.iter().any(|b| one.has_value_of(b))
+        };
+        !own.is_empty() && !theirs.is_empty() && !own.iter().any(is_common)
     }
 
     /// Whether family name or birth date agree, or one of the two describes no person. Equal digits

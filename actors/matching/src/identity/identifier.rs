@@ -7,8 +7,8 @@ use schema_types::phi::Phi;
 use super::demographics::Support;
 use crate::numbers::register_of;
 use crate::placeholder::{
-    is_record_placeholder, is_rounded, is_secondary_placeholder, is_unissued_social_security,
-    normalize,
+    is_record_placeholder, is_secondary_placeholder, is_spreadsheet_damage,
+    is_unissued_social_security, normalize,
 };
 
 /// Types of HL7 table 0203, and of national tables, for insurance numbers and documents.
@@ -97,7 +97,7 @@ impl PatientIdentifier {
                     || register == Some("social-security") && is_unissued_social_security(&value)
             }
         };
-        let is_placeholder = is_placeholder || is_rounded(identifier.value.expose());
+        let is_placeholder = is_placeholder || is_spreadsheet_damage(identifier.value.expose());
         let is_authority_stated = !identifier.system.is_empty();
         let value = identifier.value.clone();
         Self { authority, is_authority_stated, register, value, kind, is_placeholder }
@@ -107,6 +107,35 @@ impl PatientIdentifier {
     #[must_use]
     pub const fn kind(&self) -> IdentifierKind {
         self.kind
+    }
+
+    /// The canonical name of its assigning authority; empty if unknown.
+    #[must_use]
+    pub fn authority(&self) -> &str {
+        &self.authority
+    }
+
+    /// The ways in which a national number is commonly written; none for other identifiers.
+    #[must_use]
+    pub fn spellings(&self) -> Vec<String> {
+        let value = normalize(self.value.expose());
+        let grouped = |(first, second): (usize, usize), separator: &str| {
+            let groups = [value.get(..first)?, value.get(first..second)?, value.get(second..)?];
+            Some(groups.join(separator))
+        };
+        let others = match value.len() {
+            9 => [grouped((3, 5), "-"), grouped((3, 5), " ")],
+            10 => [grouped((3, 6), "-"), grouped((3, 6), " ")],
+            _ => [None, None],
+        };
+        let all = others.into_iter().flatten().chain([value.to_uppercase()]);
+        all.filter(|_| self.register.is_some()).collect()
+    }
+
+    /// Whether both have the same value, whatever their authorities are.
+    #[must_use]
+    pub fn has_value_of(&self, other: &Self) -> bool {
+        normalize(self.value.expose()) == normalize(other.value.expose())
     }
 
     /// Whether the value stands for a missing identifier.
@@ -124,7 +153,13 @@ impl PatientIdentifier {
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let is_one_register = self.register.is_some() && self.register == other.register;
-        self.value == other.value && (is_one_register || self.has_authority_of(other))
+        self.is_equal_in_value(other) && (is_one_register || self.has_authority_of(other))
+    }
+
+    /// Registers define their numbers without the separators that senders add.
+    fn is_equal_in_value(&self, other: &Self) -> bool {
+        let is_national = self.register.is_some() || other.register.is_some();
+        self.value == other.value || is_national && self.has_value_of(other)
     }
 
     fn has_authority_of(&self, other: &Self) -> bool {
@@ -141,7 +176,7 @@ impl PatientIdentifier {
                 && (bare.kind == IdentifierKind::Local
                     || bare.kind.is_record_number() == other.kind.is_record_number())
         };
-        self.value == other.value && (could_be(self, other) || could_be(other, self))
+        self.is_equal_in_value(other) && (could_be(self, other) || could_be(other, self))
     }
 }
 

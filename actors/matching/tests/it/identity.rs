@@ -128,6 +128,7 @@ fn id_1_a_secondary_identifier_only_proposes_a_candidate() {
             ("9^B^MR 512449071^^SS | Hale^Nora | 1984-06-17 | F", "match 0"),
             ("9^B^MR K5520917^FUND^HC | Pryce^Nora | 1984-06-17", "match 0"),
             ("512449071^^SS", "match 0"),
+            ("512-44-9071^^SS", "match 0"),
             ("72^A^MR 512449071^^SS | Hale^Nora | 1984-06-17 | F", "new"),
             ("9^B^MR 512449071^^SS | Whitlock^Piers | 1950-01-09 | M", "new"),
             ("9^B^MR K5520917^FUND^HC | Hale^Baby Girl | 2026-03-02 | F", "new"),
@@ -148,6 +149,7 @@ fn id_1_placeholders_link_nothing() {
         "123456789^^SS",
         "UNKNOWN^FUND^HC",
         "1.23E+11^C^MR",
+        "#REF!^C^MR",
     ] {
         let (record, input) =
             (format!("1^A^MR {number} {smith}"), format!("2^B^MR {number} {smith}"));
@@ -227,6 +229,45 @@ fn id_1_an_unidentified_patient_can_be_identified() {
             ("71^A^MR | Trauma^Oscar | 1900-01-01 | U", "conflict"),
         ],
     );
+}
+
+#[test]
+fn id_1_a_name_in_one_component_is_compared_as_a_whole_name() {
+    check(
+        &[NORA],
+        Intent::Reference,
+        &[
+            ("71^A^MR | HALE NORA | 1984-06-17", "match 0"),
+            ("71^A^MR | Nora Hale", "match 0"),
+            ("71^A^MR | HALE, N.", "match 0"),
+            ("71^A^MR | HALE IVY | 1984-06-17", "conflict"),
+            ("71^A^MR | WHITLOCK IVY | 1984-06-17", "conflict"),
+            ("71^A^MR | HALE, TOM", "conflict"),
+            ("71^A^MR | Hale^Baby Girl", "conflict"),
+            ("71^A^MR | | | M", "conflict"),
+        ],
+    );
+    let cases = [("71^A^MR | HALE IVY", "conflict"), ("71^A^MR | Hale^Nora", "match 0")];
+    check(&["71^A^MR | HALE NORA"], Intent::Reference, &cases);
+}
+
+#[test]
+fn id_1_newborns_of_one_day_are_told_apart() {
+    for (first, second) in [
+        ("Hale^NorasBoy", "Pike^WendysBoy"),
+        ("Hale^NorasBoy", "Hale^WendysBoy"),
+        ("Hale^Oliver", "Pike^WendysBoy"),
+        ("Hale^BBA Nora", "Hale^BBB Nora"),
+        ("Hale Twin A^Boy", "Hale Twin B^Boy"),
+    ] {
+        let [first, second] =
+            [first, second].map(|name| format!("7^A^MR | {name} | 2026-03-02 | M"));
+        for intent in [Intent::Reference, Intent::Registration, Intent::Update] {
+            check(&[&first], intent, &[(&first, "match 0"), (&second, "conflict")]);
+        }
+    }
+    let named = [("7^A^MR | Pike^Oliver | 2026-03-02 | M", "match 0")];
+    check(&["7^A^MR | Hale^NorasBoy | 2026-03-02 | M"], Intent::Update, &named);
 }
 
 #[test]
