@@ -114,12 +114,26 @@ pub fn by_code(observation: &Observation) -> Found {
 
 /// The row by which an identifier finds the record. Visit and account numbers find it in searches
 /// but do not identify a person, so they are indexed under a system of their own.
-pub(crate) fn identifier_row(identifier: &Identifier) -> IndexEntry {
+fn identifier_row(identifier: &Identifier) -> IndexEntry {
     let system = match identifier.is_of_person() {
         true => identifier.system.clone(),
         false => format!("{}#{}", identifier.system, identifier.type_code),
     };
     IndexEntry::Identifier { system, value: identifier.value.clone() }
+}
+
+/// The rows to write and to clear when the identifiers of a person change.
+pub(crate) fn changed_identifier_rows(before: &Demographics, now: &Demographics) -> Vec<Effect> {
+    let rows_only_of = |one: &Demographics, other: &Demographics| {
+        let is_own =
+            |identifier: &&Identifier| other.identifiers.binary_search(identifier).is_err();
+        one.identifiers.iter().filter(is_own).map(identifier_row).collect::<Vec<_>>()
+    };
+    // Identifiers that differ only in their type share a row.
+    let is_unused =
+        |row: &IndexEntry| now.identifiers.iter().all(|one| identifier_row(one) != *row);
+    let cleared = rows_only_of(before, now).into_iter().filter(is_unused).map(Effect::ClearIndex);
+    cleared.chain(rows_only_of(now, before).into_iter().map(Effect::PutIndex)).collect()
 }
 
 /// The rows to write and to clear when what is known of a person changes.

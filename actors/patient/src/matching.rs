@@ -15,7 +15,7 @@ use crate::evolve::apply_patch;
 pub use actors_matching::KEYS_VERSION;
 pub use actors_matching::identity::{Contradiction, Intent};
 
-/// What is known of the person.
+/// The person of a record.
 #[must_use]
 pub fn person(demographics: &Demographics) -> Person {
     let name = demographics.name.value.as_ref().map(|name| name.expose().clone());
@@ -57,8 +57,17 @@ pub fn contradiction_for(
     identity::contradiction(&record, &input, intent)
 }
 
+/// Whether a retired record knows too little of its person to check an input by itself. A gateway
+/// then compares the input with all records of the merge, and passes on no demographics.
+#[must_use]
+pub fn needs_survivor(retired: &Demographics, input: &Person) -> bool {
+    let is_complete = retired.name.value.is_some() && retired.birth_date.value.is_some();
+    Traits::from(input).describes_person()
+        && (!is_complete || Traits::from(&person(retired)).is_unidentified())
+}
+
 impl AdtReport {
-    /// What a report with this `operation` may do to the demographics. Admissions, transfers and
+    /// The intent of a report with this `operation`. Admissions, transfers and
     /// other movements may not change whom the record describes; the update events may correct it.
     #[must_use]
     pub fn intent_of(operation: &str) -> Intent {
@@ -83,7 +92,7 @@ pub fn intent_at(record: &Demographics, intent: Intent, stated_at: Timestamp) ->
     }
 }
 
-/// What a message alone says of the person.
+/// The person as a message alone describes them.
 #[must_use]
 pub fn person_of(patch: &DemographicsPatch) -> Person {
     let mut demographics = Demographics::default();

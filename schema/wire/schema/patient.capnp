@@ -82,6 +82,7 @@ struct IdentityDetails {
   birthOrder @3 :UInt8;  # from 1; 0: unknown
   isUnidentified @4 :Bool;  # the name is an alias
   isIdentified @5 :Bool;  # stated not to be one
+  removedIdentifiers @6 :List(Identifier);  # only in a patch
 }
 
 # A field's value and when it was stated; a null pointer: never stated.

@@ -18,7 +18,6 @@ use crate::corrections::{
     removed_by, resend_reason, resource_fingerprint,
 };
 use crate::event::Event;
-use crate::found::identifier_row;
 use crate::limits::{CORRECTED_ITEMS_MAX, CORRECTIONS_MAX, IDENTIFIERS_MAX};
 
 pub(super) fn decide_correct(draft: &mut Draft<'_>, command: CorrectionCommand) -> Decided {
@@ -108,21 +107,10 @@ fn record(draft: &mut Draft<'_>, mut correction: Correction, identity: Option<Re
     let registration = identity.as_ref().map(|identity| identity.registration);
     draft.emit(Event::CorrectionRecorded { correction, identity });
     let Some(registration) = registration else { return };
-    clear_identifier_rows(draft);
     // Readers of the journal refresh their copy of the person when they see this event.
     let (patch, stated_at) = (DemographicsPatch::default(), Timestamp::MIN);
     draft.emit(Event::DemographicsStated { registration, patch, stated_at });
     scores::reinterpret(draft);
-}
-
-fn clear_identifier_rows(draft: &mut Draft<'_>) {
-    let remaining: Vec<IndexEntry> =
-        draft.demographics().identifiers.iter().map(identifier_row).collect();
-    for entry in draft.base.demographics.identifiers.iter().map(identifier_row) {
-        if !remaining.contains(&entry) {
-            draft.push_effect(Effect::ClearIndex(entry));
-        }
-    }
 }
 
 /// Rejects a command that would bring a removed item back. From a device's batch, which has no

@@ -392,12 +392,7 @@ impl<'a> Draft<'a> {
         let (before, now) = (&self.base.demographics, &self.work.demographics);
         self.effects.extend(crate::matching::changed_rows(before, now));
         self.effects.extend(crate::found::changed_rows(before, now));
-        let known = &self.base.demographics.identifiers;
-        for identifier in &self.work.demographics.identifiers {
-            if known.binary_search(identifier).is_err() {
-                self.effects.push(Effect::PutIndex(crate::found::identifier_row(identifier)));
-            }
-        }
+        self.effects.extend(crate::found::changed_identifier_rows(before, now));
     }
 
     fn is_known(&self) -> bool {

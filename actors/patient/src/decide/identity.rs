@@ -2,7 +2,7 @@
 //! snapshot; this one sees the record as it is now, and applies to every caller.
 
 use actors_core::RecordForm;
-use actors_matching::identity::{Intent, Traits};
+use actors_matching::identity::{Contradiction, Intent, Traits};
 use schema_types::error_code::ErrorCode;
 use schema_types::patient::{
     Demographics, DemographicsPatch, FieldUpdate, IdentityDetails, Stated,
@@ -11,7 +11,7 @@ use schema_types::time::Timestamp;
 
 use super::draft::Draft;
 use super::{Decided, Refusal};
-use crate::matching::{contradiction_for, intent_at, person, person_of};
+use crate::matching::{contradiction_for, intent_at, needs_survivor, person, person_of};
 
 /// Rejects a statement that describes another person than the record does.
 pub(super) fn check(
@@ -23,7 +23,15 @@ pub(super) fn check(
     if repeats(record, patch) {
         return Ok(());
     }
-    match contradiction_for(record, &person_of(patch), intent_at(record, intent, stated_at)) {
+    let stated = person_of(patch);
+    let is_retired = draft.merged_into().is_some();
+    if is_retired && intent == Intent::Reference && needs_survivor(record, &stated) {
+        return Err(Refusal::wrong(
+            ErrorCode::PatientMismatch,
+            Contradiction::Unconfirmed.reason(),
+        ));
+    }
+    match contradiction_for(record, &stated, intent_at(record, intent, stated_at)) {
         Some(found) => Err(Refusal::wrong(ErrorCode::PatientMismatch, found.reason())),
         None => Ok(()),
     }

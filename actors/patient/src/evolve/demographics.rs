@@ -29,6 +29,7 @@ pub(crate) fn apply_patch(
     patch: &DemographicsPatch,
     stated_at: Timestamp,
 ) {
+    demographics.identifiers.retain(|one| !patch.details.removed_identifiers.contains(one));
     for identifier in &patch.identifiers {
         if let Err(place) = demographics.identifiers.binary_search(identifier) {
             let identifiers = &mut demographics.identifiers;

@@ -134,6 +134,7 @@ impl EntryAnswers {
                 location: Some(location(&version.key, version.version)),
                 version: Some(version.version),
                 updated_at: Some(version.updated_at),
+                outcome: one.warning_outcome(),
                 ..EntryResponse::default()
             };
             self.done(one.index, response);

@@ -8,7 +8,7 @@ use actors_store::{Mutation, Snapshot};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Resolution, Target};
-use schema_fhir::{BundlePlan, FhirError, Reference};
+use schema_fhir::{BundlePlan, FhirError, Reference, Resource};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
 
@@ -17,6 +17,7 @@ use super::bundle_ids::{Context, Effect, NewEntry, each_reference, sent_uuid};
 use super::claim::{CreateClaim, claim};
 use super::exchange::Exchange;
 use super::foreign_resources::name_visitors;
+use super::place::SUBJECT_MEMBERS;
 use super::plan::{content_digest, without_version};
 use super::{conditional, index};
 use crate::error::ApiError;
@@ -91,7 +92,39 @@ async fn name_all(
         })
     })?;
     naming.rewrite(plan).await?;
+    link_subjects(plan)?;
     Ok(naming.names)
+}
+
+/// Completes references by identifier to a Patient that the same transaction writes.
+fn link_subjects(plan: &mut BundlePlan) -> Result<(), FhirError> {
+    let mut holders: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
+    for entry in plan.entries.iter().filter(|entry| entry.resource_type() == Some("Patient")) {
+        let (Some(id), Some(patient)) = (&entry.id, &entry.resource) else { continue };
+        for (system, value) in index::identifiers(patient.value()) {
+            holders.entry((system.to_owned(), value.to_owned())).or_default().insert(id.clone());
+        }
+    }
+    if plan.kind != BundleKind::Transaction || holders.is_empty() {
+        return Ok(());
+    }
+    let holder = |resource: &Resource, member: &str| {
+        let Reference::Identifier { resource_type: None | Some("Patient"), system, value } =
+            Reference::from_value(resource.value().get(member)?)?
+        else {
+            return None;
+        };
+        holders.get(&(system, value)).filter(|ids| ids.len() == 1)?.first()
+    };
+    for slot in plan.entries.iter_mut().map(|entry| &mut entry.resource) {
+        for member in SUBJECT_MEMBERS {
+            let Some(id) = slot.as_ref().and_then(|one| holder(one, member)) else { continue };
+            let Some(mut value) = slot.take().map(Resource::into_value) else { continue };
+            value[member]["reference"] = format!("Patient/{id}").into();
+            *slot = Some(Resource::from_value(value)?);
+        }
+    }
+    Ok(())
 }
 
 fn request_path(entry: &BundleEntry) -> String {

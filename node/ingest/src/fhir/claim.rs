@@ -5,11 +5,16 @@
 //! resource that was deleted, changed or erased: the next number is free then, and no claim is ever
 //! in the way. A claim holds a digest and nothing else, so none has to go with the resource.
 
+use std::collections::BTreeSet;
+
+use actors_matching::identity::PatientIdentifier;
+use actors_patient::limits::IDENTIFIERS_MAX;
 use actors_runtime::{Precondition, SubmitError};
 use actors_store::tuple::TupleReader;
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, keys};
 use bytes::Bytes;
 use schema_types::ids::MessageDigest;
+use schema_types::patient::Identifier;
 use serde_json::Value;
 
 use super::identified;
@@ -33,6 +38,18 @@ pub(crate) struct CreateClaim {
     pub(crate) precondition: Precondition,
 }
 
+/// The claims that were already made by one request, which must not make one twice.
+#[derive(Debug, Default)]
+pub(crate) struct MadeClaims(BTreeSet<Bytes>);
+
+impl MadeClaims {
+    /// Whether this is the first use of the claim.
+    pub(crate) fn insert(&mut self, claim: &CreateClaim) -> bool {
+        let (Precondition::Absent(key) | Precondition::Present(key)) = &claim.precondition;
+        self.0.insert(key.clone())
+    }
+}
+
 /// The claim on a condition that found nothing in `snapshot`.
 ///
 /// # Errors
@@ -51,12 +68,45 @@ pub(crate) async fn claim(
         // A length first: no other condition begins so.
         stated.iter().map(|(name, value)| format!("{}?{name}={value}\n", value.len())).collect()
     });
+    Ok(next_claim(gateway, snapshot, (resource_type, &name)).await?)
+}
+
+/// The claims of a new patient record on its record numbers. Of two inputs that create a record for
+/// one number at the same time, by whatever interface, one fails and makes the identity decision
+/// again (ID-1).
+///
+/// # Errors
+/// When the store cannot be read.
+pub(crate) async fn number_claims(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    identifiers: &[Identifier],
+) -> Result<Vec<CreateClaim>, SubmitError> {
+    let parsed = identifiers.iter().take(IDENTIFIERS_MAX).filter_map(|one| {
+        let parsed = PatientIdentifier::new(one, String::new());
+        (!parsed.is_placeholder()).then(|| (parsed.kind().is_record_number(), one.value.expose()))
+    });
+    let values: BTreeSet<(bool, &String)> = parsed.collect();
+    let has_record_number = values.iter().any(|(is_record_number, _)| *is_record_number);
+    let mut claims = Vec::new();
+    for (_, value) in values.into_iter().filter(|(is_number, _)| *is_number == has_record_number) {
+        // Without the authority, which has several names.
+        let name = format!("number\n{value}");
+        claims.push(next_claim(gateway, snapshot, ("Patient", &name)).await?);
+    }
+    Ok(claims)
+}
+
+async fn next_claim(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    (resource_type, name): (&str, &str),
+) -> Result<CreateClaim, SubmitError> {
     let digest = MessageDigest::of(name.as_bytes());
     let claims =
         || keys::index("fhir-claim", gateway.tenant.as_str()).text(resource_type).bytes(&digest.0);
     let prefix = claims().finish();
-    let newest = RangeQuery::backward(KeyRange::prefix(&prefix), 1).read(snapshot).await;
-    let newest = newest.map_err(SubmitError::from)?;
+    let newest = RangeQuery::backward(KeyRange::prefix(&prefix), 1).read(snapshot).await?;
     let number = match newest.first() {
         Some((key, _)) => {
             let last = TupleReader::new(&key[prefix.len()..]).unsigned();

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use actors_core::Authority;
+use actors_patient::Patient;
 use actors_store::Snapshot;
 use serde_json::Value;
 
@@ -11,6 +12,7 @@ use super::search::{Searcher, matches as search};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
 use crate::http::request::pairs;
+use crate::identity::MERGED_RECORDS_MAX;
 
 /// Resources up to which a condition says how many it finds.
 const MATCHES_MAX: usize = 1_000;
@@ -30,7 +32,7 @@ pub(super) fn query_of<'a>(resource_type: &str, condition: &'a str) -> &'a str {
 /// `MED-FHIR-004` for a query that no search would take; too costly when it finds too many.
 pub(crate) async fn matches(
     gateway: &Gateway,
-    _snapshot: &dyn Snapshot,
+    snapshot: &dyn Snapshot,
     resource_type: &str,
     query: &str,
 ) -> Result<Vec<String>, ApiError> {
@@ -38,7 +40,19 @@ pub(crate) async fn matches(
     if pairs.is_empty() {
         return Err(ApiError::bad_request("a condition names at least one search parameter"));
     }
-    found(gateway, resource_type, &pairs).await
+    let mut ids = found(gateway, resource_type, &pairs).await?;
+    if resource_type == "Patient" && (2..=MERGED_RECORDS_MAX).contains(&ids.len()) {
+        // A record and one that is merged into it are one patient.
+        for id in ids.clone() {
+            let loaded =
+                gateway.runtime.known_state::<Patient>(snapshot, &gateway.patient(&id)).await?;
+            let into = loaded.state.merged_into.as_ref().map(|(into, _)| into.key());
+            if ids.iter().any(|other| Some(other.as_str()) == into) {
+                ids.retain(|other| *other != id);
+            }
+        }
+    }
+    Ok(ids)
 }
 
 /// The same for decoded names and values.

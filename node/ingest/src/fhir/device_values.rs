@@ -10,7 +10,7 @@ use schema_types::ids::{EntityId, EntityKind, ObservationId};
 use serde_json::Value;
 
 use super::exchange::{Exchange, derived_id};
-use super::plan::FollowUp;
+use super::follow_up::FollowUp;
 use crate::device_feed::is_associated;
 use crate::gateway::Origin;
 

@@ -9,7 +9,7 @@ use schema_types::ids::EntityId;
 use schema_types::patient::{Demographics, FieldUpdate, PersonName, Stated};
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::read::{FoundResource, learned_at, person};
 use crate::error::ApiError;
@@ -68,9 +68,12 @@ pub(super) async fn has_news(
 pub(crate) async fn as_known(
     (gateway, snapshot): (&Gateway, &dyn Snapshot),
     patient: &EntityId,
-    written: FoundResource,
+    mut written: FoundResource,
 ) -> Result<FoundResource, ApiError> {
     let loaded = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
+    if let Some((into, _)) = &loaded.state.merged_into {
+        add_replaced_by(&mut written.resource, into);
+    }
     let newer = stated_after(&loaded.state.demographics, written.updated_at, &written.resource);
     if newer.is_empty() {
         return Ok(written);
@@ -91,6 +94,16 @@ pub(crate) async fn as_known(
         Err(_) => resource,
     };
     Ok(FoundResource { resource, version: now.version, updated_at })
+}
+
+/// Shows a merge that the resource does not state itself.
+fn add_replaced_by(resource: &mut Value, survivor: &EntityId) {
+    let Some(members) = resource.as_object_mut() else { return };
+    let Value::Array(links) = members.entry("link").or_insert_with(|| json!([])) else { return };
+    if links.iter().all(|link| link["type"] != "replaced-by") {
+        let other = json!({ "reference": format!("Patient/{}", survivor.key()) });
+        links.push(json!({ "other": other, "type": "replaced-by" }));
+    }
 }
 
 fn renew(resource: &mut Value, member: &str, known: Option<&Value>) {
@@ -118,8 +131,6 @@ fn renew(resource: &mut Value, member: &str, known: Option<&Value>) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

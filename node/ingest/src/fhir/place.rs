@@ -1,7 +1,9 @@
 //! Which entity owns a resource: its patient, its device, or the directory of its type. A patient
 //! who has only been referred to so far is a valid owner, because messages may arrive in any order.
 
+use actors_patient::Patient;
 use actors_patient::matching::Contradiction;
+use actors_patient::state::has_person;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_fhir::extract::{contained_subject, nameless_subject};
@@ -12,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::gateway::Gateway;
 use crate::identity::DescribedPatient;
+use crate::merged;
 
 /// Types that name many or any party: a logical reference that nobody answers to means that they
 /// belong to no patient.
@@ -29,6 +32,9 @@ const LOOSE: &[&str] = &[
     "Schedule",
     "Task",
 ];
+
+/// The members by which a resource names its patient.
+pub(super) const SUBJECT_MEMBERS: [&str; 4] = ["subject", "patient", "beneficiary", "for"];
 
 /// Whether resources of a type may belong to a patient or to nobody.
 pub(crate) fn is_loose(resource_type: &str) -> bool {
@@ -69,6 +75,7 @@ pub(crate) async fn place(
     if let Some(reference) = &facts.patient_reference
         && let Some(patient) = patient_of(gateway, snapshot, facts, reference).await?
     {
+        check_identifier((gateway, snapshot), facts, (resource.value(), &patient)).await?;
         return Ok(patient);
     }
     if let Some(person) = contained_subject(resource).filter(|_| is_somebodys)
@@ -82,6 +89,30 @@ pub(crate) async fn place(
         return Ok(gateway.device(&device));
     }
     Ok(gateway.directory_of(facts.resource_type, id))
+}
+
+/// Rejects a reference whose `identifier` is that of another patient than its `reference` (ID-1).
+async fn check_identifier(
+    (gateway, snapshot): (&Gateway, &dyn Snapshot),
+    facts: &FhirFacts,
+    (resource, patient): (&Value, &EntityId),
+) -> Result<(), OwnerError> {
+    let mut stated = SUBJECT_MEMBERS.iter().filter_map(|member| resource.get(member));
+    let both = stated.find(|one| one.get("reference").is_some());
+    let Some(identifier) = both.and_then(|one| one.get("identifier")) else { return Ok(()) };
+    let described = DescribedPatient::of(&json!({ "identifier": [identifier] }));
+    let loaded = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
+    let mut own = loaded.state.demographics.identifiers.iter();
+    let is_own = own.any(|one| described.identifiers.iter().any(|b| b.value == one.value));
+    if is_own || !has_person(&loaded.state) {
+        return Ok(());
+    }
+    let Ok(found) = described.resolve(gateway, snapshot).await? else { return Ok(()) };
+    if found.is_known && !merged::records(snapshot, &found.survivor).await?.contains(patient) {
+        let reason = "the identifier in the reference belongs to another patient than its URL";
+        return refuse(facts, ErrorCode::PatientMismatch, reason);
+    }
+    Ok(())
 }
 
 /// The existing patient whom a contained Patient or a logical reference describes (ID-1).
@@ -137,7 +168,8 @@ pub(crate) async fn patient_of(
             Ok(None)
         }
         Reference::Urn(_) | Reference::Conditional { .. } => {
-            let reason = "the reference to the patient does not resolve";
+            let reason = "the reference to the patient does not resolve; placeholders and \
+                          conditional references are resolved only within a bundle";
             refuse(facts, ErrorCode::FhirReference, reason)
         }
         Reference::Local { .. }

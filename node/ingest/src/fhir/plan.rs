@@ -7,9 +7,8 @@ use actors_patient::command::{DeviceLink, EncounterFact, ResourceFacts, Resource
 use actors_patient::state::has_person;
 use actors_runtime::{Precondition, SubmitError, load};
 use actors_store::{Mutation, Snapshot};
-use schema_fhir::extract::{
-    EXPECTED_MAX, EncounterLifecycle, NAMES_MAX, PROVISIONS_MAX, PatientLinkRole,
-};
+use futures::FutureExt as _;
+use schema_fhir::extract::{EXPECTED_MAX, EncounterLifecycle, NAMES_MAX, PROVISIONS_MAX};
 use schema_fhir::{FhirError, FhirFacts, Reference, Resource, extract};
 use schema_types::clinical::{EncounterClass, Location, Provenance, ResourceKey};
 use schema_types::error_code::ErrorCode;
@@ -20,9 +19,10 @@ use serde_json::Value;
 use super::address::{self, AddressClaim, FormerOwner};
 use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
+use super::follow_up::{self, FollowUp};
 use super::place::{self, OwnerError};
 use super::recorded::{self, Recorded};
-use super::{derived, device_values, found, index, person_news, telemedicine, whom};
+use super::{derived, device_values, found, index, patient_write, person_news, telemedicine, whom};
 use crate::error::ApiError;
 use crate::subscriptions::register::{SUBSCRIPTION, register};
 use crate::subscriptions::removed;
@@ -30,32 +30,6 @@ use crate::test_data;
 
 /// Bytes of a ward's name; facilities refuse longer ones.
 const WARD_BYTES_MAX: usize = 200;
-
-/// What is to be done for others once a resource is stored.
-#[derive(Debug, Clone)]
-pub(crate) enum FollowUp {
-    /// `Patient.link`: the record is joined into another.
-    Merge {
-        /// The record that stays in use.
-        survivor: EntityId,
-        /// The other.
-        retired: EntityId,
-    },
-    /// `Device.patient`: the device measures this patient.
-    Associate {
-        /// The device.
-        device: EntityId,
-        /// The patient.
-        patient: EntityId,
-    },
-    /// An Observation with a device and no subject: its values go to the device's patient.
-    DeviceValues {
-        /// The device.
-        device: EntityId,
-        /// The values.
-        observations: Vec<schema_types::clinical::Observation>,
-    },
-}
 
 /// One write at one owner.
 #[derive(Clone)]
@@ -66,6 +40,8 @@ pub(crate) struct PlannedWrite {
     pub(crate) write: ResourceWrite,
     pub(crate) rows: Vec<Mutation>,
     pub(crate) preconditions: Vec<Precondition>,
+    /// The claims of a new patient record on its numbers.
+    pub(crate) number_claims: Vec<CreateClaim>,
     pub(crate) follow_ups: Vec<FollowUp>,
     /// The former owner, from whom the resource is taken in the same commit.
     pub(crate) moved_from: Option<FormerOwner>,
@@ -166,17 +142,17 @@ pub(crate) async fn plan(
         rows.push(claim.row);
         preconditions.push(claim.precondition);
     }
-    let mut follow_ups = Vec::new();
-    let is_used = !matches!(facts.status.as_str(), "inactive" | "entered-in-error");
-    if let Some(patient) = named_patient(exchange, &facts).filter(|_| is_used) {
-        follow_ups.push(FollowUp::Associate { device: owner.clone(), patient });
-    }
-    follow_ups.extend(merges(exchange, &facts, &owner));
-    follow_ups.extend(device_values::follow_up(&owner, wanted.resource.value(), &facts));
+    let follow_ups = follow_up::of(exchange, &facts, (&owner, wanted.resource));
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::stay_meant(snapshot, &owner, &id).await?;
     }
     let former = former.as_ref().map(|(_, former)| former);
+    let mut number_claims = Vec::new();
+    if let Some(patch) = facts.demographics.as_mut().filter(|_| resource_type == "Patient") {
+        let prepared =
+            patient_write::prepare((exchange, snapshot), (&owner, former), &wanted, patch);
+        number_claims = prepared.boxed().await?;
+    }
     let versions = (Some(wanted.resource.value()), former);
     let companions = telemedicine::companions(exchange, snapshot, versions).await?;
     let mut write = write(exchange, &wanted, &mut facts, &owner);
@@ -196,6 +172,7 @@ pub(crate) async fn plan(
         write,
         rows,
         preconditions,
+        number_claims,
         follow_ups,
         moved_from,
         companions,
@@ -269,34 +246,6 @@ fn check_identifiers(facts: &FhirFacts) -> Result<(), FhirError> {
         }
     }
     Ok(())
-}
-
-/// The patient that a Device names.
-fn named_patient(exchange: &Exchange, facts: &FhirFacts) -> Option<EntityId> {
-    let reference = facts.patient_reference.as_ref().filter(|_| facts.resource_type == "Device")?;
-    let is_patient = reference.resource_type() == Some("Patient");
-    let id = reference.id().filter(|_| is_patient)?;
-    Some(exchange.gateway.patient(id))
-}
-
-fn merges(exchange: &Exchange, facts: &FhirFacts, this: &EntityId) -> Vec<FollowUp> {
-    let other = |reference: &Reference| {
-        let is_patient = reference.resource_type() == Some("Patient");
-        let id = reference.id().filter(|_| is_patient)?;
-        Some(exchange.gateway.patient(id)).filter(|other| other != this)
-    };
-    facts
-        .links
-        .iter()
-        .filter_map(|link| {
-            let other = other(&link.other)?;
-            let (survivor, retired) = match link.role {
-                PatientLinkRole::ReplacedBy => (other, this.clone()),
-                PatientLinkRole::Replaces => (this.clone(), other),
-            };
-            Some(FollowUp::Merge { survivor, retired })
-        })
-        .collect()
 }
 
 pub(super) fn write(
@@ -467,6 +416,7 @@ pub(crate) async fn plan_delete(
         write,
         rows,
         preconditions,
+        number_claims: Vec::new(),
         follow_ups,
         moved_from: None,
         companions,

@@ -201,8 +201,8 @@ pub(crate) async fn written(
         _ if status == 204 || was_deleted => empty_response(204),
         Some(Prefer::Minimal) => empty_response(status),
         Some(Prefer::Outcome) => {
-            let words = message("stored", "informational", IssueSeverity::Information);
-            json_response(status, &words)
+            let plain = || message("stored", "informational", IssueSeverity::Information);
+            json_response(status, &stored.warning_outcome().unwrap_or_else(plain))
         }
         Some(Prefer::Representation) | None => {
             let number = Some(version.version);
@@ -224,6 +224,9 @@ pub(crate) async fn written(
     }
     if stored.is_duplicate() {
         set_duplicate(&mut response);
+    }
+    if let Some(warning) = &stored.warning {
+        set(&mut response, header::WARNING, &format!("299 medulla {warning:?}"));
     }
     let applied = exchange.prefer.filter(|_| !was_deleted).map(|prefer| match prefer {
         Prefer::Minimal => "return=minimal",

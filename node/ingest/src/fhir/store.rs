@@ -9,16 +9,20 @@ use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
 use actors_patient::command::{ResourceWrite, StoredVersion, WriteMode, WriteOutcome};
-use actors_runtime::{Attachments, Group, Member, Outcome, Precondition, SubmitError, query};
+use actors_runtime::{Group, Member, Outcome, Precondition, SubmitError, query};
 use actors_store::Mutation;
+use schema_fhir::outcome::{IssueSeverity, message};
 use schema_types::audit::AuditAction;
-use schema_types::clinical::{Provenance, ResourceKey};
+use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{CommandId, EntityId, EntityKind};
+use schema_types::ids::{EntityId, EntityKind};
+use serde_json::Value;
 
 use super::address::FormerOwner;
+use super::claim::MadeClaims;
 use super::exchange::Exchange;
-use super::plan::{FollowUp, PlannedWrite};
+use super::follow_up;
+use super::plan::PlannedWrite;
 use crate::gateway::{Caller, Origin};
 
 /// What is to be stored at one owner.
@@ -44,12 +48,20 @@ pub(crate) struct StoredWrite {
     pub(crate) version: StoredVersion,
     /// Whether the command was done by an earlier request with the same key (ONCE-1).
     pub(crate) repeated: bool,
+    /// Why a merge or association that the stored resource asks for was not carried out (LOSS-1).
+    pub(crate) warning: Option<String>,
 }
 
 impl StoredWrite {
     /// Whether the request changed nothing.
     pub(crate) fn is_duplicate(&self) -> bool {
         self.repeated || self.version.outcome == WriteOutcome::Unchanged
+    }
+
+    /// The warning as an OperationOutcome.
+    pub(crate) fn warning_outcome(&self) -> Option<Value> {
+        let warning = self.warning.as_ref()?;
+        Some(message(warning, "incomplete", IssueSeverity::Warning))
     }
 }
 
@@ -65,8 +77,14 @@ pub(crate) async fn store(
 ) -> Result<Vec<StoredWrite>, SubmitError> {
     let mut parts: BTreeMap<EntityId, OwnerWrites> = BTreeMap::new();
     let mut follow_ups = Vec::new();
+    let mut made = MadeClaims::default();
     for mut plan in with_companions(planned)? {
-        follow_ups.append(&mut plan.0.follow_ups);
+        for claim in plan.0.number_claims.drain(..).filter(|claim| made.insert(claim)) {
+            plan.0.rows.push(claim.row);
+            plan.0.preconditions.push(claim.precondition);
+        }
+        let index = plan.0.index;
+        follow_ups.extend(plan.0.follow_ups.drain(..).map(|follow_up| (index, follow_up)));
         add(&mut parts, plan, exchange.gateway.runtime.record_form());
     }
     let order: Vec<(EntityId, Vec<PlacedKey>)> = parts
@@ -86,6 +104,7 @@ pub(crate) async fn store(
     } else {
         store_group(exchange, &origin, parts, operation).await?
     };
+    let mut warnings = follow_up::run(exchange, &origin, follow_ups).await?;
     let mut stored = Vec::new();
     for ((owner, keys), outcome) in order.into_iter().zip(outcomes) {
         let OwnerOutcome { versions, repeated } = outcome;
@@ -95,11 +114,11 @@ pub(crate) async fn store(
         };
         for ((index, _), version) in keys.into_iter().zip(versions) {
             let Some(index) = index else { continue };
-            stored.push(StoredWrite { index, owner: owner.clone(), version, repeated });
+            let warning = warnings.remove(&index);
+            stored.push(StoredWrite { index, owner: owner.clone(), version, repeated, warning });
         }
     }
     stored.sort_by_key(|stored| stored.index);
-    follow(exchange, &origin, follow_ups).await?;
     Ok(stored)
 }
 
@@ -356,78 +375,4 @@ async fn current_versions(
         versions.push(StoredVersion { key: key.clone(), version, updated_at, outcome });
     }
     Ok(versions)
-}
-
-/// Does what follows from stored resources. Each is a command of its own, named after that of the
-/// request: a repeat does what the first request did not come to, once (ONCE-1). What an entity
-/// refuses changes nothing about the resource.
-async fn follow(
-    exchange: &Exchange,
-    stored_by: &Origin,
-    follow_ups: Vec<FollowUp>,
-) -> Result<(), SubmitError> {
-    for (number, follow_up) in follow_ups.into_iter().enumerate() {
-        let command_id = CommandId::new(format!("{}+{number}", stored_by.command_id));
-        let origin = Origin { command_id, ..stored_by.clone() };
-        let patience = exchange.patience;
-        let (what, result) = match follow_up {
-            FollowUp::Merge { survivor, retired } => {
-                let work = || merge(exchange, &origin, survivor.clone(), retired.clone());
-                ("merge", patience.find_room(work).await)
-            }
-            FollowUp::Associate { device, patient } => {
-                let work = || associate(exchange, &origin, device.clone(), patient.clone());
-                ("device association", patience.find_room(work).await)
-            }
-            FollowUp::DeviceValues { device, observations } => {
-                let work =
-                    || super::device_values::forward(exchange, &origin, &device, &observations);
-                ("device values", patience.find_room(work).await)
-            }
-        };
-        match result {
-            Err(SubmitError::Rejected(refused)) => {
-                let code = refused.code;
-                tracing::warn!(%code, what, "a stored resource had no further effect");
-            }
-            result => result?,
-        }
-    }
-    Ok(())
-}
-
-fn follow_attachments(exchange: &Exchange) -> Attachments {
-    Attachments { once: exchange.once(), ..Attachments::default() }
-}
-
-async fn merge(
-    exchange: &Exchange,
-    origin: &Origin,
-    survivor: EntityId,
-    retired: EntityId,
-) -> Result<(), SubmitError> {
-    exchange.gateway.check_retires(&exchange.caller, &retired).await?;
-    let provenance = Provenance {
-        source: exchange.source.clone(),
-        message: exchange.message,
-        position: "Patient.link".to_owned(),
-    };
-    let command = actors_patient::Command::Merge { retired, at: exchange.received_at, provenance };
-    let gateway = &exchange.gateway;
-    let envelope = gateway.envelope(&exchange.caller, origin, survivor, command);
-    gateway.runtime.submit::<Patient>(envelope, follow_attachments(exchange)).await?;
-    Ok(())
-}
-
-async fn associate(
-    exchange: &Exchange,
-    origin: &Origin,
-    device: EntityId,
-    patient: EntityId,
-) -> Result<(), SubmitError> {
-    let command = actors_device::Command::Associate { patient, at: exchange.received_at };
-    let gateway = &exchange.gateway;
-    let envelope = gateway.envelope(&exchange.caller, origin, device, command);
-    gateway.runtime.submit::<Device>(envelope, follow_attachments(exchange)).await?;
-    Ok(())
 }

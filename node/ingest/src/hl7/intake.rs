@@ -32,8 +32,9 @@ use super::plan::{MessagePlan, PlannedCommand, Planner};
 use super::read::ReadableMessage;
 use super::{CONTENT_TYPE, bounded_source, removed_results};
 use crate::device_feed;
+use crate::fhir::claim::MadeClaims;
 use crate::gateway::{Caller, Gateway, Origin};
-use crate::identity::{PatientResolver, authority_row, source_rows, suspect_rows};
+use crate::identity::{Knowledge, PatientResolver, authority_row, source_rows, suspect_rows};
 use crate::quarantine::{self, RefusedInput};
 
 /// Begins the reason of a quarantine item whose message was accepted in part.
@@ -164,9 +165,10 @@ impl Intake<'_> {
             };
             let incoming = self.reading.decode(self.gateway, self.sent.digest, received_at)?;
             let learned = self.learned(&incoming, received_at);
+            let knowledge = self.reading.knowledge_with(&incoming.authorities);
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             odd.warnings = message.warnings().iter().cloned().chain(found).collect();
-            let mut plan = self.plan(payload, may_defer_identity).await?;
+            let mut plan = self.plan(payload, &knowledge, may_defer_identity).await?;
             if has_removed_items {
                 Box::pin(removed_results::leave_out(self.gateway, &mut plan)).await?;
             }
@@ -204,13 +206,14 @@ impl Intake<'_> {
     async fn plan(
         &self,
         payload: schema_hl7::MessageContent,
+        knowledge: &Knowledge,
         may_defer_identity: bool,
     ) -> Result<MessagePlan, MessageFailure> {
         let snapshot = self.gateway.runtime.snapshot().await?;
         let resolver = PatientResolver {
             gateway: self.gateway,
             snapshot: &*snapshot,
-            knowledge: &self.reading.knowledge,
+            knowledge,
             facility: &self.reading.header.sending_facility,
         };
         let (header, digest) = (&self.reading.header, self.sent.digest);
@@ -324,7 +327,7 @@ impl Intake<'_> {
         named: &CommandContext,
         at: Timestamp,
     ) -> Result<IntakeOutcome, SubmitError> {
-        let MessagePlan { steps, is_archived, suspects, .. } = plan;
+        let MessagePlan { steps, is_archived, suspects, mut claims, .. } = plan;
         let entity = steps.first().map(|step| step.patient.clone());
         let reply_code = "AA".to_owned();
         let content = self.sent.content;
@@ -338,7 +341,7 @@ impl Intake<'_> {
         }
         let count = steps.len();
         let curves = device_feed::curves(steps.iter().flat_map(PlannedCommand::observations));
-        let mut changed = Vec::new();
+        let (mut changed, mut made) = (Vec::new(), MadeClaims::default());
         for (index, step) in steps.into_iter().enumerate() {
             let mark = (index + 1 == count).then_some(&mark);
             let mut rows = Vec::new();
@@ -347,7 +350,13 @@ impl Intake<'_> {
                 rows.extend(suspects.iter().flat_map(|(one, other)| suspect_rows(one, other)));
             }
             let patient = step.patient.clone();
-            match self.submit_step((step, index), named, (rows, mark)).await? {
+            let mut with = CommandRows::new(named, rows);
+            let claims = claims.remove(&patient).into_iter().flatten();
+            for claim in claims.filter(|claim| made.insert(claim)) {
+                with.rows.push(claim.row);
+                with.preconditions.push(claim.precondition);
+            }
+            match self.submit_step((step, index), named, (with, mark)).await? {
                 CommandEffect::Now(changes) => changed.push((patient, changes)),
                 CommandEffect::Before => {}
             }

@@ -58,9 +58,11 @@ async fn play(
     (raw, reading): (&[u8], &ReadableMessage),
     rehearsal: &mut Rehearsal,
 ) -> Result<(), MessageFailure> {
-    let ReadableMessage { header, message, knowledge, .. } = reading;
+    let ReadableMessage { header, message, .. } = reading;
     let (digest, now) = (MessageDigest::of(raw), gateway.runtime.now());
-    let DecodedMessage { payload, warnings, zone, .. } = reading.decode(gateway, digest, now)?;
+    let decoded = reading.decode(gateway, digest, now)?;
+    let knowledge = &reading.knowledge_with(&decoded.authorities);
+    let DecodedMessage { payload, warnings, zone, .. } = decoded;
     rehearsal.warnings = message.warnings().iter().cloned().chain(warnings).collect();
     let snapshot = gateway.runtime.snapshot().await?;
     let facility = &header.sending_facility;

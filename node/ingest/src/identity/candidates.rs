@@ -11,9 +11,9 @@ use actors_runtime::load::Loaded;
 use schema_types::ids::{EntityId, qualified_name};
 use schema_types::patient::{Demographics, Identifier};
 
-use super::MERGED_RECORDS_MAX;
 use super::named::is_known;
 use super::resolve::{Description, PatientResolver};
+use super::{CANDIDATES_MAX, MERGED_RECORDS_MAX};
 
 /// One record of a candidate.
 pub(super) struct Record {
@@ -25,6 +25,16 @@ pub(super) struct Record {
 impl Record {
     pub(super) fn demographics(&self) -> &Demographics {
         &self.loaded.state.demographics
+    }
+
+    pub(super) fn is_merged_away(&self) -> bool {
+        self.loaded.state.merged_into.is_some()
+    }
+
+    /// The authority under which the record has the value of an identifier.
+    pub(super) fn authority_of(&self, identifier: &PatientIdentifier) -> Option<&str> {
+        let own = self.identifiers.iter().filter(|own| own.has_value_of(identifier));
+        own.max_by_key(|own| own.is_same(identifier)).map(PatientIdentifier::authority)
     }
 
     fn carries(&self, identifier: &PatientIdentifier) -> bool {
@@ -171,4 +181,27 @@ pub(super) async fn nameless_record(
     let state = &loaded.state;
     let is_nameless = !has_person(state) && state.demographics.identifiers.is_empty();
     Ok((is_nameless && state.merged_into.is_none()).then_some(patient))
+}
+
+/// The key of a new record. A record keeps its key when the number that it is named after is
+/// removed from it, so the next holder of that number gets the key with a suffix.
+pub(super) async fn free_key(
+    resolver: &PatientResolver<'_>,
+    key: EntityId,
+    number: &Identifier,
+) -> Result<EntityId, SubmitError> {
+    let (gateway, snapshot) = (resolver.gateway, resolver.snapshot);
+    let mut candidate = key.clone();
+    for suffix in 2..=CANDIDATES_MAX {
+        if !is_known(snapshot, &candidate).await? {
+            break;
+        }
+        let loaded = gateway.runtime.known_state::<Patient>(snapshot, &candidate).await?;
+        let identifiers = &loaded.state.demographics.identifiers;
+        if identifiers.is_empty() || identifiers.iter().any(|one| one.value == number.value) {
+            break;
+        }
+        candidate = gateway.patient(&format!("{}.{suffix}", key.key()));
+    }
+    Ok(candidate)
 }

@@ -19,7 +19,7 @@ use crate::foreign::{Keeper, KeepsImages};
 use crate::gateway::Gateway;
 
 /// What is known of one organisation's senders at one time.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Knowledge {
     pub(crate) authorities: Authorities,
     pub(crate) sources: BTreeMap<String, SourceRecord>,

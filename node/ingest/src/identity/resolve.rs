@@ -4,7 +4,7 @@
 use actors_matching::identity::{
     self, Contradiction, Decision, IdentifierKind, Intent, PatientIdentifier, Subject, Traits,
 };
-use actors_patient::matching::{contradiction_for, intent_at, person_of};
+use actors_patient::matching::{contradiction_for, intent_at, needs_survivor, person_of};
 use actors_runtime::{SubmitError, query};
 use actors_store::Snapshot;
 use futures::FutureExt as _;
@@ -14,7 +14,7 @@ use schema_types::patient::{DemographicsPatch, Identifier};
 use schema_types::time::Timestamp;
 
 use super::CANDIDATES_MAX;
-use super::candidates::{CandidateRecords, nameless_record};
+use super::candidates::{CandidateRecords, free_key, nameless_record};
 use super::registry::Knowledge;
 use crate::gateway::Gateway;
 
@@ -39,6 +39,8 @@ pub(crate) struct ResolvedPatient {
     pub(crate) is_known: bool,
     /// The identifier after which a new record is named.
     pub(crate) primary: usize,
+    /// The authority under which the record has that identifier's value; empty if unknown.
+    pub(crate) authority: String,
     /// Whether the demographics are those of another record of the same merge. They must not be
     /// stated to this one, or an unmerge could not restore it.
     pub(crate) describes_merged_record: bool,
@@ -111,7 +113,10 @@ impl PatientResolver<'_> {
         let mut resolved = match matched {
             Some(candidate) => matched_record(&found, (candidate, primary), (&subject, input)),
             None => {
-                ResolvedPatient::plain(self.key_of(&input.identifiers[primary]), false, primary)
+                let number = &input.identifiers[primary];
+                let key = free_key(self, self.key_of(number), number).boxed().await?;
+                let authority = self.authority_of(number);
+                ResolvedPatient { authority, ..ResolvedPatient::plain(key, false, primary) }
             }
         };
         resolved.others =
@@ -171,7 +176,9 @@ impl PatientResolver<'_> {
             .known_state::<actors_patient::Patient>(self.snapshot, patient)
             .await?;
         let stored = state.state.demographics.identifiers.iter();
-        let selected = stored.filter(|one| selects(one.value.expose()));
+        // The input's own statement of a value has priority: it may name another authority.
+        let is_stated = |one: &Identifier| input.identifiers.iter().any(|b| b.value == one.value);
+        let selected = stored.filter(|one| selects(one.value.expose()) && !is_stated(one));
         let identifiers: Vec<Identifier> = selected.chain(input.identifiers).cloned().collect();
         let input = Description { identifiers: &identifiers, ..input };
         let mut found = CandidateRecords::new(self, input);
@@ -224,6 +231,12 @@ impl PatientResolver<'_> {
     /// The records that may carry an identifier.
     async fn carriers(&self, identifier: &Identifier) -> Result<Vec<EntityId>, SubmitError> {
         let mut rows = self.rows(identifier).await?;
+        for spelling in PatientIdentifier::new(identifier, String::new()).spellings() {
+            if spelling != *identifier.value.expose() {
+                let respelled = Identifier { value: spelling.into(), ..identifier.clone() };
+                rows.extend(self.rows(&respelled).await?);
+            }
+        }
         // A national register has many names.
         let is_open = identifier.system.is_empty()
             || IdentifierKind::of(identifier) == IdentifierKind::National;
@@ -270,9 +283,14 @@ fn matched_record(
     };
     let describes_other =
         found.records(candidate).any(|record| record.name.value.is_some() && !differs(record));
+    let is_left_to_gateway = input.intent == Intent::Reference
+        && carrier.is_merged_away()
+        && needs_survivor(carrier.demographics(), &person);
     ResolvedPatient {
         survivor: survivor.id.clone(),
-        describes_merged_record: is_merged && describes_other && differs(carrier.demographics()),
+        authority: carrier.authority_of(&subject.identifiers[primary]).unwrap_or_default().into(),
+        describes_merged_record: is_left_to_gateway
+            || is_merged && describes_other && differs(carrier.demographics()),
         differs_from_survivor: is_merged && differs(survivor.demographics()),
         ..ResolvedPatient::plain(carrier.id.clone(), true, primary)
     }
@@ -285,6 +303,7 @@ impl ResolvedPatient {
             patient,
             is_known,
             primary,
+            authority: String::new(),
             describes_merged_record: false,
             differs_from_survivor: false,
             foreign_numbers: Vec::new(),

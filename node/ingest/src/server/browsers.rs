@@ -10,7 +10,7 @@ use crate::error::{is_dicom_web, is_fhir};
 use crate::http::app::App;
 
 /// Headers of answers that an app may read.
-const SHOWN: &str = "etag, location, content-location, last-modified, retry-after, \
+const SHOWN: &str = "etag, location, content-location, last-modified, retry-after, warning, \
                      preference-applied, x-progress, x-medulla-duplicate, x-medulla-quarantine";
 /// Methods that an app may use.
 const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS";

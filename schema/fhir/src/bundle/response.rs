@@ -20,7 +20,7 @@ pub struct EntryResponse {
     pub updated_at: Option<Timestamp>,
     /// What was read, or found.
     pub resource: Option<Value>,
-    /// Why it was refused.
+    /// Why it was rejected, or a warning.
     pub outcome: Option<Value>,
 }
 

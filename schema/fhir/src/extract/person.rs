@@ -39,9 +39,9 @@ fn details(patient: &Value) -> IdentityDetails {
     let is_alias = current.is_some_and(|name| matches!(text(name, "use"), "anonymous" | "temp"));
     IdentityDetails {
         other_names: others.filter_map(person_name).map(Phi::new).collect(),
-        other_birth_dates: Vec::new(),
         birth_order: order.and_then(|order| u8::try_from(order).ok()).or(is_multiple.then_some(0)),
         is_unidentified: is_alias.then_some(true),
+        ..IdentityDetails::default()
     }
 }
 

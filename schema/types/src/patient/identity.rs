@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::PersonName;
+use super::{Identifier, PersonName};
 use crate::phi::Phi;
 
 /// Details for the identity decision (ID-1). In a patch, the lists are additions and `None` keeps
@@ -17,4 +17,7 @@ pub struct IdentityDetails {
     pub birth_order: Option<u8>,
     /// Whether the name is an alias because the identity is unknown (PID-31).
     pub is_unidentified: Option<bool>,
+    /// Identifiers that a deliberate correction removes; always empty in a record.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_identifiers: Vec<Identifier>,
 }

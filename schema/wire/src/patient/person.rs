@@ -82,6 +82,7 @@ fn write_details(mut builder: wire::identity_details::Builder<'_>, details: &Ide
             details.other_birth_dates.iter().map(|date| date.expose().clone()).collect();
         write_texts(builder.reborrow().init_other_birth_dates(list_length(dates.len())), &dates);
     }
+    put_list!(builder.init_removed_identifiers, &details.removed_identifiers, write_identifier);
     builder.set_is_multiple_birth(details.birth_order.is_some());
     builder.set_birth_order(details.birth_order.unwrap_or(0));
     builder.set_is_unidentified(details.is_unidentified == Some(true));
@@ -104,6 +105,7 @@ fn read_details(reader: wire::identity_details::Reader<'_>) -> Result<IdentityDe
         other_birth_dates: dates.into_iter().map(Phi::new).collect(),
         birth_order: reader.get_is_multiple_birth().then(|| reader.get_birth_order()),
         is_unidentified: is_stated.then(|| reader.get_is_unidentified()),
+        removed_identifiers: read_list(reader.get_removed_identifiers(), read_identifier)?,
     })
 }
 

@@ -18,7 +18,7 @@ use crate::hl7::CONTINUATION;
 use crate::hl7::plan::PlannedCommand;
 
 impl CommandRows {
-    fn new(named: &CommandContext, rows: Vec<Mutation>) -> Self {
+    pub(super) fn new(named: &CommandContext, rows: Vec<Mutation>) -> Self {
         let preconditions = vec![Precondition::Absent(named.mark.clone())];
         Self { rows, preconditions, continuation: String::new() }
     }
@@ -50,14 +50,13 @@ fn continuation_name(writes: &[ResourceWrite]) -> String {
 }
 
 impl Intake<'_> {
-    /// `rows` go with the step's command, and `mark` with its last commit.
+    /// `with` goes with the step's command, and `mark` with its last commit.
     pub(super) async fn submit_step(
         &self,
         (step, index): (PlannedCommand, usize),
         named: &CommandContext,
-        (rows, mark): (Vec<Mutation>, Option<&Mutation>),
+        (mut with, mark): (CommandRows, Option<&Mutation>),
     ) -> Result<CommandEffect, SubmitError> {
-        let mut with = CommandRows::new(named, rows);
         if !step.writes.is_empty() {
             return Box::pin(self.submit_with_resources((step, index), (named, with), mark)).await;
         }

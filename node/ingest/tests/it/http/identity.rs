@@ -187,3 +187,112 @@ async fn a_delayed_registration_replaces_the_name_that_a_file_gave() {
     let found = node.get("/fhir/Patient?identifier=5").await.expect(200);
     assert_eq!(found.at("/entry/0/resource/name/0/family"), "Hale");
 }
+
+#[tokio::test]
+async fn id_1_a_retired_alias_accepts_no_stranger() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await);
+    assert!(send(&node, ("ADT^A28", 2), ALIAS).await);
+    for (minute, number) in [(10, 72), (20, 73)] {
+        assert!(
+            send(&node, ("ADT^A40", minute), &format!("{NORA}\rMRG|{number}^^^NORTH^MR")).await
+        );
+        let retired = format!("/fhir/Patient/NORTH.{number}");
+        node.until(&retired, |found| found.at("/link/0/type") == "replaced-by").await;
+        let pid = |person| format!("PID|1||{number}^^^NORTH^MR||{person}");
+        assert!(!send(&node, ("ORU^R01", minute + 1), &pid("Pike^Wendy||19810925|F")).await);
+        assert!(!send(&node, ("ADT^A01", minute + 2), &pid("Pike^Wendy||19810925|F")).await);
+        assert!(send(&node, ("ORU^R01", minute + 3), &pid("Hale^Nora||19840617|F")).await);
+    }
+}
+
+#[tokio::test]
+async fn id_1_a_merge_or_new_number_takes_no_other_patient() {
+    let node = Node::new().await;
+    assert!(send(&node, ("ADT^A28", 1), NORA).await);
+    let wendy = |number| format!("PID|1||{number}^MR||Pike^Wendy||19810925|F");
+    assert!(send(&node, ("ADT^A28", 2), &wendy("80^^^SOUTH")).await);
+    assert!(send(&node, ("ADT^A28", 3), &wendy("81^^^NORTH")).await);
+    assert!(!send(&node, ("ADT^A40", 4), &format!("{NORA}\rMRG|80")).await);
+    assert!(!send(&node, ("ADT^A47", 5), &format!("{NORA}\rMRG|81^^^NORTH^MR")).await);
+    assert!(send(&node, ("ADT^A40", 6), &format!("{}\rMRG|81", wendy("80^^^SOUTH"))).await);
+}
+
+#[tokio::test]
+async fn id_1_a_removed_identifier_is_free_for_its_owner() {
+    let node = Node::new().await;
+    let both = "PID|1||80^^^NORTH^MR~71^^^LAB^MR||Hale^Nora||19840617|F";
+    let owner = "PID|1||80^^^NORTH^MR||Pike^Wendy||19810925|F";
+    assert!(send(&node, ("ADT^A28", 1), both).await);
+    assert!(!send(&node, ("ADT^A28", 2), owner).await);
+    let shown = node.get("/fhir/Patient/NORTH.80").await.expect(200);
+    let mut corrected = shown.json.clone();
+    corrected["identifier"].as_array_mut().unwrap().retain(|one| one["value"] != "80");
+    let headers = [TREATS, &[("if-match", shown.header("etag"))]].concat();
+    node.send("PUT", "/fhir/Patient/NORTH.80", &headers, corrected.to_string()).await.expect(200);
+    assert!(send(&node, ("ADT^A28", 3), owner).await);
+    assert!(send(&node, ("ORU^R01", 4), "PID|1||80^^^NORTH^MR").await);
+    assert_eq!(family_name(&node, "80").await, "Pike");
+    assert_eq!(family_name(&node, "71").await, "Hale");
+    let results = node.get("/fhir/Observation?patient=NORTH.80").await;
+    assert_eq!(results.at("/total"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn id_1_concurrent_first_inputs_create_one_record() {
+    let node = Node::new().await;
+    for round in 0..8 {
+        let (own, lab) = (format!("7{round}^^^&1.2.3&ISO^MR"), format!("8{round}^^^LAB^MR"));
+        let pids = [format!("{own}~{lab}"), format!("{lab}~{own}")]
+            .map(|numbers| format!("PID|1||{numbers}||Hale^Nora||19840617|F"));
+        let mut patient = described(&format!("7{round}"), ["Hale", "Nora"], "1984-06-17");
+        patient["identifier"] =
+            json!([{ "system": "urn:oid:1.2.3", "value": format!("7{round}") }]);
+        let path = format!("/fhir/Patient?identifier=urn:oid:1.2.3%7C7{round}");
+        let (admitted, reported, put) = tokio::join!(
+            send(&node, ("ADT^A01", 2 * round), &pids[0]),
+            send(&node, ("ORU^R01", 2 * round + 1), &pids[1]),
+            node.put(&path, &patient),
+        );
+        assert!(admitted && reported && put.status.is_success(), "{}", put.text);
+    }
+    assert_eq!(node.get("/fhir/Patient?family=Hale&_summary=count").await.at("/total"), 8);
+}
+
+#[tokio::test]
+async fn id_1_a_link_of_authorities_applies_to_its_own_message() {
+    let node = Node::new().await;
+    let mut patient = described("71", ["Hale", "Nora"], "1984-06-17");
+    patient["identifier"] = json!([{ "system": "urn:oid:1.2.3", "value": "71" }]);
+    node.post("/fhir/Patient", &patient).await.expect(201);
+    let pid = "PID|1||71^^^EAST&1.2.3&ISO^MR||Hale^Nora||19840617|F";
+    assert!(send(&node, ("ADT^A01", 1), pid).await);
+    assert_eq!(node.get("/fhir/Patient?family=Hale").await.at("/total"), 1);
+}
+
+#[tokio::test]
+async fn id_1_references_by_identifier_are_resolved_and_checked() {
+    let node = Node::new().await;
+    node.register("p1").await;
+    let patient = described("71", ["Hale", "Nora"], "1984-06-17");
+    let mut result = vital("p1", "8867-4", "70", "/min", "2026-11-22T23:00:00Z");
+    result["subject"] = json!({ "identifier": patient["identifier"][0] });
+    let post = |one: &Value| json!({ "resource": one, "request": { "method": "POST", "url": one["resourceType"] } });
+    node.post("/fhir", &bundle("transaction", &[post(&result), post(&patient)])).await.expect(200);
+    assert_eq!(node.get("/fhir/Observation?patient.family=Hale").await.at("/total"), 1);
+    result["subject"]["reference"] = json!("Patient/p1");
+    node.post("/fhir/Observation", &result).await.refused(422, "MED-PAT-008");
+}
+
+#[tokio::test]
+async fn id_1_an_update_without_a_common_identifier_does_not_replace_a_sibling() {
+    let node = Node::new().await;
+    let emma = described("71", ["Park", "Emma"], "2015-04-03");
+    let id = node.post("/fhir/Patient", &emma).await.expect(201).at("/id").clone();
+    let mut olivia = described("72", ["Park", "Olivia"], "2015-04-03");
+    olivia["identifier"][0]["system"] = json!("urn:oid:1.2.9");
+    node.put("/fhir/Patient?family=Park", &olivia).await.refused(409, "MED-PAT-008");
+    olivia["id"] = id.clone();
+    let by_id = node.put(&format!("/fhir/Patient/{}", id.as_str().unwrap()), &olivia).await;
+    assert_eq!(by_id.code(), "MED-PAT-008");
+}

@@ -71,6 +71,7 @@ impl Tape {
             other_birth_dates: self.list(Self::phi),
             birth_order: self.option(Self::byte),
             is_unidentified: self.pick(&[None, Some(true), Some(false)]),
+            removed_identifiers: self.list(Self::identifier),
         }
     }
 

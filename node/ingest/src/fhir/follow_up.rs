@@ -1,0 +1,161 @@
+//! Commands to other entities that follow from a stored resource: merges, device associations and
+//! device values. They are not part of the resource's commit.
+
+use std::collections::BTreeMap;
+
+use actors_core::Rejection;
+use actors_device::Device;
+use actors_patient::Patient;
+use actors_runtime::{Attachments, SubmitError};
+use schema_fhir::extract::PatientLinkRole;
+use schema_fhir::{FhirFacts, Reference, Resource};
+use schema_types::clinical::Provenance;
+use schema_types::ids::{CommandId, EntityId};
+
+use super::device_values;
+use super::exchange::Exchange;
+use crate::gateway::Origin;
+
+/// A command that follows once a resource is stored.
+#[derive(Debug, Clone)]
+pub(crate) enum FollowUp {
+    /// `Patient.link`: the record is joined into another.
+    Merge {
+        /// The record that stays in use.
+        survivor: EntityId,
+        /// The other.
+        retired: EntityId,
+    },
+    /// `Device.patient`: the device measures this patient.
+    Associate {
+        /// The device.
+        device: EntityId,
+        /// The patient.
+        patient: EntityId,
+    },
+    /// An Observation with a device and no subject: its values go to the device's patient.
+    DeviceValues {
+        /// The device.
+        device: EntityId,
+        /// The values.
+        observations: Vec<schema_types::clinical::Observation>,
+    },
+}
+
+/// The follow-ups of a resource that is stored at `owner`.
+pub(super) fn of(
+    exchange: &Exchange,
+    facts: &FhirFacts,
+    (owner, resource): (&EntityId, &Resource),
+) -> Vec<FollowUp> {
+    let mut follow_ups = Vec::new();
+    let is_used = !matches!(facts.status.as_str(), "inactive" | "entered-in-error");
+    if let Some(patient) = named_patient(exchange, facts).filter(|_| is_used) {
+        follow_ups.push(FollowUp::Associate { device: owner.clone(), patient });
+    }
+    follow_ups.extend(merges(exchange, facts, owner));
+    follow_ups.extend(device_values::follow_up(owner, resource.value(), facts));
+    follow_ups
+}
+
+/// The patient that a Device names.
+fn named_patient(exchange: &Exchange, facts: &FhirFacts) -> Option<EntityId> {
+    let reference = facts.patient_reference.as_ref().filter(|_| facts.resource_type == "Device")?;
+    let is_patient = reference.resource_type() == Some("Patient");
+    let id = reference.id().filter(|_| is_patient)?;
+    Some(exchange.gateway.patient(id))
+}
+
+fn merges(exchange: &Exchange, facts: &FhirFacts, this: &EntityId) -> Vec<FollowUp> {
+    let other = |reference: &Reference| {
+        let is_patient = reference.resource_type() == Some("Patient");
+        let id = reference.id().filter(|_| is_patient)?;
+        Some(exchange.gateway.patient(id)).filter(|other| other != this)
+    };
+    facts
+        .links
+        .iter()
+        .filter_map(|link| {
+            let other = other(&link.other)?;
+            let (survivor, retired) = match link.role {
+                PatientLinkRole::ReplacedBy => (other, this.clone()),
+                PatientLinkRole::Replaces => (this.clone(), other),
+            };
+            Some(FollowUp::Merge { survivor, retired })
+        })
+        .collect()
+}
+
+/// Does what follows from stored resources. Each is a command of its own, named after that of the
+/// request: a repeat does what the first request did not come to, once (ONCE-1). A rejection
+/// leaves the resource stored, and is returned as a warning by the resource's place in the bundle.
+pub(super) async fn run(
+    exchange: &Exchange,
+    stored_by: &Origin,
+    follow_ups: Vec<(usize, FollowUp)>,
+) -> Result<BTreeMap<usize, String>, SubmitError> {
+    let mut warnings = BTreeMap::new();
+    for (number, (index, follow_up)) in follow_ups.into_iter().enumerate() {
+        let command_id = CommandId::new(format!("{}+{number}", stored_by.command_id));
+        let origin = Origin { command_id, ..stored_by.clone() };
+        let patience = exchange.patience;
+        let (what, result) = match follow_up {
+            FollowUp::Merge { survivor, retired } => {
+                let work = || merge(exchange, &origin, survivor.clone(), retired.clone());
+                ("merge", patience.find_room(work).await)
+            }
+            FollowUp::Associate { device, patient } => {
+                let work = || associate(exchange, &origin, device.clone(), patient.clone());
+                ("device association", patience.find_room(work).await)
+            }
+            FollowUp::DeviceValues { device, observations } => {
+                let work = || device_values::forward(exchange, &origin, &device, &observations);
+                ("device values", patience.find_room(work).await)
+            }
+        };
+        match result {
+            Err(SubmitError::Rejected(Rejection { code, reason, .. })) => {
+                let warning = format!("{code}: stored without its {what}: {reason}");
+                warnings.entry(index).or_insert(warning);
+            }
+            result => result?,
+        }
+    }
+    Ok(warnings)
+}
+
+fn follow_attachments(exchange: &Exchange) -> Attachments {
+    Attachments { once: exchange.once(), ..Attachments::default() }
+}
+
+async fn merge(
+    exchange: &Exchange,
+    origin: &Origin,
+    survivor: EntityId,
+    retired: EntityId,
+) -> Result<(), SubmitError> {
+    exchange.gateway.check_retires(&exchange.caller, &retired).await?;
+    let provenance = Provenance {
+        source: exchange.source.clone(),
+        message: exchange.message,
+        position: "Patient.link".to_owned(),
+    };
+    let command = actors_patient::Command::Merge { retired, at: exchange.received_at, provenance };
+    let gateway = &exchange.gateway;
+    let envelope = gateway.envelope(&exchange.caller, origin, survivor, command);
+    gateway.runtime.submit::<Patient>(envelope, follow_attachments(exchange)).await?;
+    Ok(())
+}
+
+async fn associate(
+    exchange: &Exchange,
+    origin: &Origin,
+    device: EntityId,
+    patient: EntityId,
+) -> Result<(), SubmitError> {
+    let command = actors_device::Command::Associate { patient, at: exchange.received_at };
+    let gateway = &exchange.gateway;
+    let envelope = gateway.envelope(&exchange.caller, origin, device, command);
+    gateway.runtime.submit::<Device>(envelope, follow_attachments(exchange)).await?;
+    Ok(())
+}
