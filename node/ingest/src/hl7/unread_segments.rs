@@ -63,7 +63,8 @@ pub(super) fn report(
             name if name.starts_with('Z') => true,
             _ => [&ENVELOPE[..], &DECODED, &DETAILS].iter().any(|names| is_in(names, &segment)),
         };
-        if is_exempt || read.contains(&(name, segment.sequence())) || is_empty(&segment) {
+        let is_blank = || !segment.is("ADD") && is_empty(&segment);
+        if is_exempt || read.contains(&(name, segment.sequence())) || is_blank() {
             continue;
         }
         let reason = match segment.is("ADD") {
@@ -91,10 +92,9 @@ fn answered(message: &Message) -> BTreeSet<usize> {
 
 /// Whether a segment has nothing but delimiters, nulls and a set id.
 fn is_empty(segment: &Segment<'_>) -> bool {
-    let content = segment.raw().get(4..).unwrap_or_default();
-    let content = match segment.is("ADD") {
-        true => content,
-        false => content.strip_prefix(&segment.sequence().to_string()).unwrap_or(content),
-    };
-    !content.chars().any(char::is_alphanumeric)
+    let first = segment.field(1).raw();
+    let has_set_id = !matches!(segment.name().as_str(), "DRG" | "DSC")
+        && first.parse() == Ok(segment.sequence());
+    let content = segment.raw().chars().filter(|one| one.is_alphanumeric());
+    content.count() <= if has_set_id { first.len() } else { 0 }
 }

@@ -179,3 +179,13 @@ async fn segments_stay_with_their_patient_in_a_message_about_two() {
         assert_eq!(world.resources("NORTH.4712", resource_type).await.len(), 1, "{resource_type}");
     }
 }
+
+#[tokio::test]
+async fn short_segments_are_reported_and_empty_ones_are_not() {
+    let cases = [("DRG|1", 1), ("ADD|%", 1), ("DB1|1|P", 1), ("DB1|1||\"\"|^", 0), ("ACC|", 0)];
+    for (segment, count) in cases {
+        let world = World::new().await;
+        send(&world, ("ADT^A08", "C1"), &[segment]).await;
+        assert_eq!(world.quarantined().await.len(), count, "{segment}");
+    }
+}
