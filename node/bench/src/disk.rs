@@ -46,6 +46,10 @@ impl Disk for UnsyncedDisk {
         self.0.list(directory)
     }
 
+    fn list_dirs(&self, directory: &Path) -> Result<Vec<String>, DiskError> {
+        self.0.list_dirs(directory)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
         self.0.rename(from, to)
     }

@@ -174,6 +174,12 @@ pub trait Disk: Send + Sync + 'static {
     /// [`DiskError::NotFound`], [`DiskError::Permission`], [`DiskError::Io`].
     fn list(&self, directory: &Path) -> Result<Vec<String>, DiskError>;
 
+    /// Names of the directories directly in a directory, sorted.
+    ///
+    /// # Errors
+    /// As [`Disk::list`].
+    fn list_dirs(&self, directory: &Path) -> Result<Vec<String>, DiskError>;
+
     /// Renames a file, replacing an existing target. Durable after [`Disk::sync_dir`].
     ///
     /// # Errors

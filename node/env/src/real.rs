@@ -198,6 +198,20 @@ struct RealLock {
 
 impl DirectoryLock for RealLock {}
 
+/// The sorted names of the entries of a directory that are of a type.
+fn entries(directory: &Path, is_kept: fn(&fs::FileType) -> bool) -> Result<Vec<String>, DiskError> {
+    let failed = |error: io::Error| DiskError::from_io(DiskOperation::List, directory, &error);
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        if is_kept(&entry.file_type().map_err(failed)?) {
+            names.push(entry.file_name().to_string_lossy().into_owned());
+        }
+    }
+    names.sort_unstable();
+    Ok(names)
+}
+
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> Result<Arc<dyn DiskFile>, DiskError> {
         let mut options = OpenOptions::new();
@@ -212,16 +226,11 @@ impl Disk for RealDisk {
     }
 
     fn list(&self, directory: &Path) -> Result<Vec<String>, DiskError> {
-        let failed = |error: io::Error| DiskError::from_io(DiskOperation::List, directory, &error);
-        let mut names = Vec::new();
-        for entry in fs::read_dir(directory).map_err(failed)? {
-            let entry = entry.map_err(failed)?;
-            if entry.file_type().map_err(failed)?.is_file() {
-                names.push(entry.file_name().to_string_lossy().into_owned());
-            }
-        }
-        names.sort_unstable();
-        Ok(names)
+        entries(directory, fs::FileType::is_file)
+    }
+
+    fn list_dirs(&self, directory: &Path) -> Result<Vec<String>, DiskError> {
+        entries(directory, fs::FileType::is_dir)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {

@@ -345,6 +345,17 @@ impl Disk for FakeDisk {
         Ok(names.map(|name| name.to_string_lossy().into_owned()).collect())
     }
 
+    fn list_dirs(&self, directory: &Path) -> Result<Vec<String>, DiskError> {
+        let mut world = self.world();
+        world.begin(DiskOperation::List, directory).map_err(|(error, _)| error)?;
+        if !world.directories.contains(directory) {
+            return Err(DiskError::NotFound { path: directory.to_path_buf() });
+        }
+        let inside = world.directories.iter().filter(|path| path.parent() == Some(directory));
+        let names = inside.filter_map(|path| path.file_name());
+        Ok(names.map(|name| name.to_string_lossy().into_owned()).collect())
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
         self.change(DiskOperation::Rename, from, |world| {
             let renamed = world.rename(from, to);

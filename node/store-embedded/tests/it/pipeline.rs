@@ -98,6 +98,10 @@ impl Disk for Gated {
         self.disk.list(directory)
     }
 
+    fn list_dirs(&self, directory: &Path) -> Result<Vec<String>, DiskError> {
+        self.disk.list_dirs(directory)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
         self.disk.rename(from, to)
     }
