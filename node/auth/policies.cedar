@@ -21,13 +21,14 @@ when {
 };
 
 // What carries a security label, such as records of a programme for substance use (42 CFR Part 2), is
-// seen by those who have the role for it, with the patient's consent, and in an emergency.
+// seen by those who have the role for it, with the patient's consent, in an emergency, and by the
+// patient. The labels R and V on the Patient apply to the whole record.
 @id("labelled-parts-are-withheld")
 forbid (principal, action == Action::"read", resource)
 when { !resource.labels.isEmpty() }
 unless {
   principal in Role::"labelled-records" || context.consent == "permit" || context.emergency ||
-  principal in Role::"privacy-officer" && context.purpose == "PATRQT"
+  (principal in Role::"privacy-officer" || context.own_record) && context.purpose == "PATRQT"
 };
 
 // Who may see a record is the patient's word. Whoever treats records it too, but not where it keeps
@@ -75,6 +76,37 @@ when {
   (principal.facilities.isEmpty() ||
    resource.facilities.isEmpty() ||
    principal.facilities.containsAny(resource.facilities))
+};
+
+// Researchers get aggregates of de-identified data from SQL, and no single record.
+@id("researchers-ask-for-aggregates")
+permit (principal in Role::"researcher", action == Action::"read", resource)
+when {
+  context.purpose == "HRESCH" &&
+  (resource == Desk::"research" ||
+   resource is Patient && context.aggregate &&
+   (principal.facilities.isEmpty() || principal.facilities.containsAny(resource.facilities)))
+};
+
+// The purpose HPAYMT shows claims, coverage, encounters, diagnoses and procedures, but no findings.
+@id("billing-reads-for-payment")
+permit (principal in Role::"billing", action == Action::"read", resource)
+when {
+  context.purpose == "HPAYMT" &&
+  (resource in [Group::"fhir-types", Group::"reference-data"] ||
+   resource == Desk::"patients" ||
+   resource is Patient &&
+   (principal.facilities.isEmpty() ||
+    resource.facilities.isEmpty() ||
+    principal.facilities.containsAny(resource.facilities)))
+};
+
+// Patients read their own record with its audit trail, and the reference data that it points to.
+@id("patients-read-their-record")
+permit (principal in Role::"patient", action == Action::"read", resource)
+when {
+  context.purpose == "PATRQT" &&
+  (context.own_record || resource in [Group::"fhir-types", Group::"reference-data"])
 };
 
 @id("operators-run-the-cluster")

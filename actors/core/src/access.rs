@@ -4,9 +4,16 @@
 use std::sync::Arc;
 
 use schema_types::audit::AuditAction;
-use schema_types::ids::{EntityId, PrincipalId, TenantId};
+use schema_types::ids::{EntityId, EntityKind, PrincipalId, TenantId};
 use schema_types::privacy::{ConsentDecision, Provision};
 use serde::{Deserialize, Serialize};
+
+/// The role of users who access their own record.
+pub const PATIENT_ROLE: &str = "patient";
+/// The role of sending systems.
+pub const SYSTEM_ROLE: &str = "system";
+/// The operation that reads the open alerts of a patient.
+pub const READ_ALERTS: &str = "alerts";
 
 /// What is known of a principal beside the name, for policies. Travels with its commands.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
@@ -23,8 +30,37 @@ pub struct Grant {
     /// The key of the only patient whom scopes that begin with `patient/` reach; may be empty.
     #[serde(default)]
     pub patient: String,
+    /// Set by the FHIR interface, which checks each resource against the scopes: the keys of
+    /// `patient` and of the records merged with it. No token carries it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fhir_records: Option<Vec<String>>,
     /// Whether the principal broke the glass: claims an emergency, gave a reason, and is reviewed.
     pub is_emergency: bool,
+}
+
+impl Grant {
+    /// Whether the principal has a role.
+    #[must_use]
+    pub fn has_role(&self, role: &str) -> bool {
+        self.roles.iter().any(|one| one == role)
+    }
+
+    /// Whether an entity is the record in [`Grant::patient`], or one that is merged with it.
+    #[must_use]
+    pub fn names_record(&self, entity: &EntityId, facts: &Facts) -> bool {
+        !self.patient.is_empty()
+            && entity.kind() == EntityKind::Patient
+            && (entity.key() == self.patient || facts.merged.contains(&self.patient))
+    }
+
+    /// Whether the principal is the patient of a record. An app of a user who also has other roles
+    /// may have been launched for somebody else, so its patient is not taken for the user.
+    #[must_use]
+    pub fn is_patient_of(&self, entity: &EntityId, facts: &Facts) -> bool {
+        self.names_record(entity, facts)
+            && self.has_role(PATIENT_ROLE)
+            && (self.scopes.is_none() || !self.has_role("clinician"))
+    }
 }
 
 /// On whose authority a command is given.
@@ -52,10 +88,14 @@ impl Authority {
 pub struct Facts {
     /// Facilities that have to do with it; empty: none is known.
     pub facilities: Vec<String>,
-    /// Security labels of the part that is asked for; empty for what has none, and for the whole.
+    /// Security labels of the part that is asked for, or those that restrict the whole record.
     pub labels: Vec<String>,
-    /// What its consents decide.
+    /// What its consents decide, and those of the records that it is merged with.
     pub consents: Vec<Provision>,
+    /// The keys of the records that it is merged with.
+    pub merged: Vec<String>,
+    /// Whether a critical alert is open, which no label hides.
+    pub has_critical_alert: bool,
 }
 
 /// An access that is to be judged.

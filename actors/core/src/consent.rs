@@ -89,12 +89,18 @@ fn is_refused_by(rule: &Provision, look: &Look<'_>, is_named: bool) -> bool {
         || rule.exceptions.iter().any(|exception| is_refused_by(exception, look, is_named))
 }
 
+/// Whether a consent refuses somebody by name, role or place of work, as opposed to everybody.
+#[must_use]
+pub fn refuses_by_name(consents: &[Provision], look: &Look<'_>) -> bool {
+    consents.iter().any(|consent| is_refused_by(consent, look, false))
+}
+
 /// What consents say of somebody who wants to change them; `None`: a rule refuses that very person,
 /// who therefore has no say in how long it holds. What they refuse everybody for treatment, or for
 /// the purpose stated, is a refusal too.
 #[must_use]
 pub fn recorded_by(consents: &[Provision], look: &Look<'_>) -> Option<ConsentDecision> {
-    if consents.iter().any(|consent| is_refused_by(consent, look, false)) {
+    if refuses_by_name(consents, look) {
         return None;
     }
     let purposes = [look.purpose, "TREAT", "ETREAT"].into_iter();

@@ -1,5 +1,6 @@
 //! The entity contract: pure decision and pure fold, with their stored forms.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use schema_types::audit::AuditAction;
@@ -209,6 +210,26 @@ pub trait Entity: Sized + Send + Sync + 'static {
     /// What policies are told of the entity when somebody wants something of it.
     fn facts(_entity: &EntityId, _state: &Self::State) -> Facts {
         Facts::default()
+    }
+
+    /// The entities that this one is directly merged with.
+    fn merged_with(_state: &Self::State) -> Vec<EntityId> {
+        Vec::new()
+    }
+
+    /// Attaches to a state what the other entities of its merge say about access, replacing what
+    /// was attached before. `others` are all that [`Entity::merged_with`] leads to, or `None` if
+    /// they are too many to read. Changes nothing that is stored.
+    fn attach_merged(
+        _entity: &EntityId,
+        _state: &mut Self::State,
+        _others: Option<&BTreeMap<&EntityId, &Self::State>>,
+    ) {
+    }
+
+    /// The labels of the parts that a command replaces or deletes.
+    fn labels_written(_state: &Self::State, _command: &Self::Command) -> Vec<String> {
+        Vec::new()
     }
 
     /// Whether a command only asks. What such a command is shown may be less than the whole.

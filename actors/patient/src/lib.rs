@@ -19,10 +19,13 @@ pub mod moments;
 pub mod names;
 mod older_form;
 pub mod person;
+mod privacy;
 pub mod state;
 pub mod validate;
 pub mod view;
 pub mod withheld;
+
+use std::collections::BTreeMap;
 
 use actors_core::{
     ConsentChange, Context, Decision, DecodeError, Entity, Facts, Notice, RecordForm, Rejection,
@@ -51,16 +54,24 @@ impl Entity for Patient {
     const UNKNOWN: (ErrorCode, &'static str) =
         (ErrorCode::PatientUnknown, "there is no such patient");
 
-    /// The facilities of the patient's stays.
     fn facts(_: &EntityId, state: &State) -> Facts {
-        let moves = state.encounters.values().flat_map(|stay| &stay.movements);
-        let places = moves.filter_map(|movement| movement.location.as_ref());
-        let mut facilities: Vec<&String> = places.map(|place| &place.facility).collect();
-        facilities.sort_unstable();
-        facilities.dedup();
-        let facilities = facilities.into_iter().cloned().collect();
-        let consents = state.marks.values().filter_map(|marks| marks.consent.clone()).collect();
-        Facts { facilities, consents, ..Facts::default() }
+        privacy::facts(state)
+    }
+
+    fn merged_with(state: &State) -> Vec<EntityId> {
+        privacy::merged_with(state)
+    }
+
+    fn attach_merged(
+        entity: &EntityId,
+        state: &mut State,
+        others: Option<&BTreeMap<&EntityId, &State>>,
+    ) {
+        privacy::attach(entity, state, others);
+    }
+
+    fn labels_written(state: &State, command: &Command) -> Vec<String> {
+        withheld::labels_written(state, command)
     }
 
     fn is_question(command: &Command) -> bool {

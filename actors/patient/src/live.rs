@@ -15,28 +15,43 @@ use schema_types::time::Timestamp;
 use schema_wire::live::RowWriter;
 
 use crate::evolve::stay_of;
+use crate::privacy::{is_merged, own_labels, restricts_record};
 use crate::state::{State, is_known};
 use crate::view::{Timeline, View};
-use crate::withheld::{Withheld, labels};
+use crate::withheld::Withheld;
 
 /// The row of a patient; none while nothing was ever said about the person. Future-dated and
 /// withdrawn values are not in it, nor what carries a security label: a question over all patients
 /// cannot ask each of them. Values of records retired into this one are (PAT-4, PAT-5).
 #[must_use]
 pub fn row(_entity: &EntityId, state: &State) -> Option<Vec<u8>> {
-    if !is_known(state) {
-        return None;
-    }
-    let labels: Vec<&str> = labels(state).into_iter().collect();
-    // Of the whole record: without what is withheld it may look plain.
-    let is_plain = state.marks.is_empty() && state.merged_into.is_none();
-    if labels.is_empty() {
-        return Some(row_of(state, is_plain));
-    }
-    Some(row_of(&Withheld::of(state, &labels).without(state), is_plain))
+    is_known(state).then(|| row_without(state, &Withheld::of_parts(state, false)))
 }
 
-fn row_of(state: &State, is_plain: bool) -> Vec<u8> {
+/// The row of a survivor without the values that are labelled in the other records of its merge,
+/// or `None` if the stored row serves. The stored row depends on the record's own journal alone.
+#[must_use]
+pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
+    let has_labels = state.merge_marks.0.as_ref().is_some_and(|merge| !merge.labelled.is_empty());
+    (has_labels && !state.links.is_empty())
+        .then(|| row_without(state, &Withheld::of_parts(state, true)))
+}
+
+fn row_without(state: &State, withheld: &Withheld) -> Vec<u8> {
+    // Of the whole record: without what is withheld it may look plain.
+    let is_plain = state.marks.is_empty() && !is_merged(state);
+    let is_guarded = is_merged(state)
+        || state.marks.values().any(|marks| marks.consent.is_some())
+        || own_labels(state).any(|(key, label)| restricts_record(key, label));
+    let access = (u32::from(is_plain) << flag::PLAIN) | (u32::from(is_guarded) << flag::CONSENT);
+    if withheld.is_empty() {
+        row_of(state, access)
+    } else {
+        row_of(&withheld.without(state), access)
+    }
+}
+
+fn row_of(state: &State, access_flags: u32) -> Vec<u8> {
     let mut newest = [None; Measure::ALL.len()];
     let observed_at = newest_values(state, &mut newest);
     let joined = joined_stays(state);
@@ -56,7 +71,7 @@ fn row_of(state: &State, is_plain: bool) -> Vec<u8> {
     }
     row.count_u64(slot::OBSERVATIONS, state.observations_total);
     put_scores(&mut row, state);
-    let mut flags = person_flags(state) | (u32::from(is_plain) << flag::PLAIN);
+    let mut flags = person_flags(state) | access_flags;
     put_person(&mut row, &state.demographics);
     flags |= put_alerts(&mut row, state);
     if let Some(stay) = stay {
@@ -119,7 +134,6 @@ fn person_flags(state: &State) -> u32 {
         | (sex << flag::SEX)
         | (u32::from(state.demographics.deceased_at.value.is_some()) << flag::DECEASED)
         | (u32::from(state.merged_into.is_some()) << flag::MERGED)
-        | (u32::from(state.marks.values().any(|marks| marks.consent.is_some())) << flag::CONSENT)
 }
 
 fn put_person(row: &mut RowWriter<'_>, person: &Demographics) {

@@ -1,7 +1,7 @@
 //! What of a record somebody may not see: resources with security labels, the values that they
 //! hold, and what models and alerts made of these. An alert about a danger to life is always shown:
 //! also 42 CFR 2.51 lets those know who can help. And what a purpose can do without: findings for
-//! who pays, names for research.
+//! who pays, names for research. The labels `R` and `V` on the Patient withhold the whole record.
 
 use std::collections::BTreeSet;
 
@@ -15,6 +15,7 @@ use schema_types::patient::{
 
 use crate::command::{Command, is_observation_of};
 use crate::event::Event;
+use crate::privacy::{all_labels, own_labels, restricts_record};
 use crate::state::State;
 use crate::view::replayed;
 
@@ -39,8 +40,9 @@ const BUSINESS: [&str; 17] = [
     "RelatedPerson",
 ];
 /// Resources that are about who somebody is, or may say it anywhere.
-const PERSONAL: [&str; 9] = [
+const PERSONAL: [&str; 10] = [
     "Binary",
+    "Bundle",
     "Communication",
     "Composition",
     "Consent",
@@ -56,12 +58,28 @@ const PERSONAL: [&str; 9] = [
 pub struct Withheld {
     resources: BTreeSet<ResourceKey>,
     needless: Option<Needless>,
+    /// Whether the patient is restricted, and with it everything in the record.
+    is_whole: bool,
+    /// Whether the record's own Patient resource is withheld.
+    hides_person: bool,
 }
 
-/// Every label that stands in a record.
+/// Every label that applies to a record or a part of it.
 #[must_use]
 pub fn labels(state: &State) -> BTreeSet<&str> {
-    state.marks.values().flat_map(|marks| &marks.labels).map(String::as_str).collect()
+    all_labels(state).map(|(_, label)| label.as_str()).collect()
+}
+
+/// The labels of the resources that a command replaces or deletes.
+pub(crate) fn labels_written(state: &State, command: &Command) -> Vec<String> {
+    let (Command::StoreResources { writes, .. } | Command::ReportWithResources { writes, .. }) =
+        command
+    else {
+        return Vec::new();
+    };
+    let marks = writes.iter().filter_map(|write| state.marks.get(&write.key));
+    let labels: BTreeSet<&String> = marks.flat_map(|marks| &marks.labels).collect();
+    labels.into_iter().cloned().collect()
 }
 
 /// A write leaves a resource the labels that its writer may not see: otherwise whoever rewrites or
@@ -87,10 +105,30 @@ impl Withheld {
     #[must_use]
     pub fn of<T: AsRef<str>>(state: &State, labels: &[T]) -> Self {
         let is_one = |label: &String| labels.iter().any(|one| one.as_ref() == label);
-        let hidden = state.marks.iter().filter(|(_, marks)| marks.labels.iter().any(is_one));
-        let resources = hidden.map(|(key, _)| key.clone()).collect();
-        let needless = labels.iter().find_map(|label| Needless::labelled(label.as_ref()));
-        Self { resources, needless }
+        let mut withheld = Self::default();
+        for (key, label) in all_labels(state).filter(|(_, label)| is_one(label)) {
+            withheld.is_whole |= restricts_record(key, label);
+            withheld.hides_person |=
+                key.resource_type == "Patient" && state.marks.contains_key(key);
+            withheld.resources.insert(key.clone());
+        }
+        withheld.needless = labels.iter().find_map(|label| Needless::labelled(label.as_ref()));
+        withheld
+    }
+
+    /// The labelled resources of the record itself, or of its whole merge, except for the Patient:
+    /// for rows that are read only by those who may see the patient.
+    pub(crate) fn of_parts(state: &State, is_of_merge: bool) -> Self {
+        let labels: Vec<(&ResourceKey, &String)> =
+            if is_of_merge { all_labels(state).collect() } else { own_labels(state).collect() };
+        let parts = labels.into_iter().filter(|(key, _)| key.resource_type != "Patient");
+        Self { resources: parts.map(|(key, _)| key.clone()).collect(), ..Self::default() }
+    }
+
+    /// Whether the patient's name and other demographics are not shown.
+    #[must_use]
+    pub fn hides_identity(&self) -> bool {
+        self.is_whole || self.hides_person || self.needless == Some(Needless::Identity)
     }
 
     /// Whether everything may be seen.
@@ -108,7 +146,7 @@ impl Withheld {
             Some(Needless::Findings) => !BUSINESS.contains(&resource_type),
             Some(Needless::Identity) => PERSONAL.contains(&resource_type),
         };
-        is_needless || self.resources.contains(key)
+        self.is_whole || is_needless || self.resources.contains(key)
     }
 
     /// What the purpose can do without.
@@ -118,18 +156,22 @@ impl Withheld {
     }
 
     fn hides_observation(&self, id: &ObservationId) -> bool {
-        if self.needless == Some(Needless::Findings) {
+        if self.is_whole || self.needless == Some(Needless::Findings) {
             return true;
         }
-        let observations = self.resources.iter().filter(|key| key.resource_type == "Observation");
-        observations.into_iter().any(|key| is_observation_of(&key.id, id))
+        // A value from a chain of merges has the records that it passed in front of its id.
+        let contributed = id.as_str().rsplit_once('/').map(|(_, own)| ObservationId::new(own));
+        let is_of = |key: &ResourceKey| {
+            std::iter::once(id).chain(&contributed).any(|id| is_observation_of(&key.id, id))
+        };
+        self.resources.iter().filter(|key| key.resource_type == "Observation").any(is_of)
     }
 
     /// Whether nobody is told of a stay: where somebody lies may say what for.
     #[must_use]
     pub fn hides_stay(&self, id: &EncounterId) -> bool {
         let encounters = self.resources.iter().filter(|key| key.resource_type == "Encounter");
-        encounters.into_iter().any(|key| key.id == id.as_str())
+        self.is_whole || encounters.into_iter().any(|key| key.id == id.as_str())
     }
 
     /// Whether an event tells what is not shown. Of what models made of values then, nothing can be
@@ -147,13 +189,17 @@ impl Withheld {
             Event::ResourceMarked { resource, .. } | Event::MonitoringStated { resource, .. } => {
                 self.hides(resource)
             }
-            Event::PartsReceived { .. } | Event::CorrectionRecorded { .. } => false,
+            Event::PartsReceived { stays, plans, .. } => {
+                self.is_whole
+                    || stays.iter().any(|(id, _)| self.hides_stay(id))
+                    || plans.iter().flatten().any(|(key, _)| self.hides(key))
+            }
             Event::ContributionReceived { value, .. } => self.hides_observation(&value.observation),
             Event::ScoreRecorded { .. } | Event::ScoresRecorded { .. } => {
                 self.needless == Some(Needless::Findings) || !self.resources.is_empty()
             }
             Event::AlertRaised { alert } => !self.shows_alert(alert, self.resources.is_empty()),
-            Event::DemographicsStated { .. } => self.needless == Some(Needless::Identity),
+            Event::DemographicsStated { .. } => self.hides_identity(),
             Event::AlertSuppressed { .. }
             | Event::AlertSeverityChanged { .. }
             | Event::AlertCalmed { .. }
@@ -164,8 +210,9 @@ impl Withheld {
             Event::MovementRecorded { encounter, .. } => self.hides_stay(encounter),
             Event::DeviceAssociated { .. }
             | Event::DeviceDissociated { .. }
+            | Event::CorrectionRecorded { .. }
             | Event::LinkAdded { .. }
-            | Event::LinkRemoved { .. } => false,
+            | Event::LinkRemoved { .. } => self.is_whole,
         }
     }
 
@@ -173,7 +220,7 @@ impl Withheld {
     fn shows_alert(&self, alert: &Alert, is_of_shown: bool) -> bool {
         // Who pays helps nobody in danger.
         let is_needed = self.needless != Some(Needless::Findings);
-        is_needed && (is_of_shown || alert.severity == Severity::Critical)
+        is_needed && (is_of_shown && !self.is_whole || alert.severity == Severity::Critical)
     }
 
     /// The record as if what is not shown had never been heard of.
@@ -190,6 +237,8 @@ impl Withheld {
         for link in clean.links.values_mut() {
             link.contributions.values_mut().for_each(|series| *series = shown(series));
             link.contributions.retain(|_, series| !series.is_empty());
+            link.stays.retain(|id, _| !self.hides_stay(id));
+            link.plans.retain(|key, _| !self.hides(key));
         }
         clean.encounters.retain(|id, _| !self.hides_stay(id));
         clean.resources.retain(|key, _| !self.hides(key));
@@ -228,7 +277,7 @@ impl Withheld {
         };
         clean.alerts.retain(|_, alert| is_shown(alert));
         clean.resolved_alerts.retain(|alert| is_shown(alert));
-        if self.needless == Some(Needless::Identity) {
+        if self.hides_identity() {
             let sex = clean.demographics.sex.clone();
             clean.demographics = Demographics { sex, ..Demographics::default() };
         }

@@ -118,10 +118,10 @@ impl Runtime {
             core,
         });
         let runtime = Self {
+            known_states: Arc::clone(&node.entities.context.known_states),
             node,
             pace: Arc::default(),
             tracer: Arc::default(),
-            known_states: Arc::default(),
         };
         runtime.start_tasks(lanes, lost_shards).await?;
         if runtime.node.core.config.opens_all_shards {

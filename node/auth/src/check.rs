@@ -89,6 +89,10 @@ const fn is_of_a_name(error: &ValidationError) -> bool {
     )
 }
 
+fn groups<'a>() -> impl Iterator<Item = &'a str> {
+    DESKS.iter().map(|(_, group)| *group).chain(crate::policy::DIRECTORY_GROUPS)
+}
+
 /// What is wrong with the name of a role, a desk or a group, and whether it can be right elsewhere.
 fn unknown(one: &EntityUid, roles: &BTreeSet<String>) -> Option<(String, bool)> {
     let name = one.id().unescaped();
@@ -103,8 +107,8 @@ fn unknown(one: &EntityUid, roles: &BTreeSet<String>) -> Option<(String, bool)> 
             let known = choice(DESKS.iter().map(|(desk, _)| *desk).collect());
             Some((format!("there is no {one}; desks are {known}"), true))
         }
-        "Group" if DESKS.iter().all(|(_, group)| *group != name) => {
-            let known = choice(DESKS.iter().map(|(_, group)| *group).collect());
+        "Group" if groups().all(|group| group != name) => {
+            let known = choice(groups().collect());
             Some((format!("there is no {one}; groups are {known}"), true))
         }
         _ => None,

@@ -25,11 +25,12 @@ pub const DEFAULT_POLICIES: &str = include_str!("../policies.cedar");
 const ANSWERS_MAX: usize = 16_384;
 
 /// What belongs to no single patient, device or facility, with the group that policies name.
-pub(crate) const DESKS: [(&str, &str); 14] = [
+pub(crate) const DESKS: [(&str, &str); 15] = [
     ("alerts", "clinical-desks"),
     ("patients", "clinical-desks"),
     ("facilities", "clinical-desks"),
     ("query", "questions"),
+    ("research", "questions"),
     ("quarantine", "operating-desks"),
     ("messages", "operating-desks"),
     ("sources", "operating-desks"),
@@ -41,6 +42,27 @@ pub(crate) const DESKS: [(&str, &str); 14] = [
     ("tenants", "governing-desks"),
     ("accounts", "governing-desks"),
 ];
+
+/// The groups of directories; see `policies.cedarschema`.
+pub(crate) const DIRECTORY_GROUPS: [&str; 2] = ["fhir-types", "reference-data"];
+/// Resource types that say nothing about any patient.
+const REFERENCE_TYPES: [&str; 13] = [
+    "CodeSystem",
+    "ConceptMap",
+    "Endpoint",
+    "HealthcareService",
+    "InsurancePlan",
+    "Location",
+    "Medication",
+    "Organization",
+    "Practitioner",
+    "PractitionerRole",
+    "Questionnaire",
+    "Substance",
+    "ValueSet",
+];
+/// How the operations begin that read patients for SQL queries, measures and cohorts.
+const AGGREGATE_OPERATIONS: [&str; 4] = ["sql", "lake", "measure", "cohort"];
 
 /// The names of all desks.
 pub fn desks() -> impl Iterator<Item = &'static str> {
@@ -90,6 +112,43 @@ struct PolicyQuestion<'a> {
     labels: Cow<'a, [String]>,
     consent: ConsentDecision,
     records_consent: bool,
+    relation: Relation,
+}
+
+/// How the resource relates to the request, beyond its kind and place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Relation {
+    None,
+    /// The principal's own record.
+    OwnRecord,
+    /// A record that only enters an aggregate.
+    Aggregate,
+    /// A directory in one of [`DIRECTORY_GROUPS`].
+    Directory(&'static str),
+}
+
+impl Relation {
+    fn of(ask: &Ask<'_>) -> Self {
+        let [types, reference_data] = DIRECTORY_GROUPS;
+        let is_aggregate = || AGGREGATE_OPERATIONS.iter().any(|one| ask.operation.starts_with(one));
+        match (ask.entity.kind(), ask.entity.key().strip_prefix("directory.")) {
+            (EntityKind::Patient, _) if ask.grant.is_patient_of(ask.entity, ask.facts) => {
+                Self::OwnRecord
+            }
+            (EntityKind::Patient, _) if is_aggregate() => Self::Aggregate,
+            (EntityKind::Facility, Some(name)) => {
+                if REFERENCE_TYPES.contains(&name.split('.').next().unwrap_or(name)) {
+                    Self::Directory(reference_data)
+                } else if ask.facts.facilities.is_empty() {
+                    // A directory that is asked for its content names itself in its facts.
+                    Self::Directory(types)
+                } else {
+                    Self::None
+                }
+            }
+            (EntityKind::Patient | EntityKind::Device | EntityKind::Facility, _) => Self::None,
+        }
+    }
 }
 
 /// A judge by policies.
@@ -164,7 +223,12 @@ impl PolicyQuestion<'_> {
         let resource = uid(kind, name)?;
         let roles = question.roles.iter().map(|role| uid("Role", role));
         let group = DESKS.iter().find(|(desk, _)| *kind == "Desk" && desk == name);
-        let groups = group.into_iter().map(|(_, group)| uid("Group", group));
+        let of_directory = match question.relation {
+            Relation::Directory(group) => Some(group),
+            Relation::None | Relation::OwnRecord | Relation::Aggregate => None,
+        };
+        let groups = group.map(|(_, group)| *group).or(of_directory);
+        let groups = groups.into_iter().map(|group| uid("Group", group));
         let entities = [
             Entity::new(user.clone(), of_user, roles.collect::<Result<_, _>>()?),
             Entity::new(resource.clone(), of_resource.into(), groups.collect::<Result<_, _>>()?),
@@ -176,7 +240,10 @@ impl PolicyQuestion<'_> {
             ConsentDecision::Deny => "deny",
             ConsentDecision::Permit => "permit",
         };
+        let is = |relation| RestrictedExpression::new_bool(question.relation == relation);
         let context = Context::from_pairs([
+            ("own_record".to_owned(), is(Relation::OwnRecord)),
+            ("aggregate".to_owned(), is(Relation::Aggregate)),
             ("purpose".to_owned(), RestrictedExpression::new_string(question.purpose.to_string())),
             ("emergency".to_owned(), RestrictedExpression::new_bool(question.is_emergency)),
             ("consent".to_owned(), RestrictedExpression::new_string(consent.to_owned())),
@@ -212,6 +279,7 @@ impl<'a> PolicyQuestion<'a> {
             labels: Cow::default(),
             consent: ConsentDecision::Unstated,
             records_consent: false,
+            relation: Relation::None,
         }
     }
 
@@ -241,6 +309,7 @@ impl<'a> PolicyQuestion<'a> {
             labels: Cow::Borrowed(&ask.facts.labels),
             consent: ask.consent,
             records_consent: ask.operation == RECORD_CONSENT,
+            relation: Relation::of(ask),
         }
     }
 
@@ -259,6 +328,7 @@ impl<'a> PolicyQuestion<'a> {
             labels: owned(self.labels),
             consent: self.consent,
             records_consent: self.records_consent,
+            relation: self.relation,
         }
     }
 }

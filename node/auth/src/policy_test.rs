@@ -210,3 +210,48 @@ fn consent_is_recorded_by_those_to_whom_it_opens_nothing() {
         assert_eq!(found, wanted, "{roles:?}");
     }
 }
+
+#[test]
+fn researchers_billing_and_patients_read_what_their_purpose_needs() {
+    let policies = Policies::new(DEFAULT_POLICIES).unwrap();
+    let allows = |(role, purpose): (&str, &str), action, (resource, operation), facts: &Facts| {
+        let (roles, patient) = (vec![role.to_owned()], "mine".to_owned());
+        policies.allows(&Ask {
+            principal: &PrincipalId::new("p"),
+            grant: &Grant { roles, patient, ..Grant::default() },
+            purpose,
+            action,
+            operation,
+            entity: &entity(resource),
+            facts,
+            consent: ConsentDecision::Unstated,
+        })
+    };
+    let none = Facts::default();
+    let merged = Facts { merged: vec!["mine".to_owned()], ..Facts::default() };
+    let labelled = Facts { labels: vec!["V".to_owned()], ..merged.clone() };
+    let content = Facts { facilities: vec!["directory".to_owned()], ..Facts::default() };
+    let users = [("researcher", "HRESCH"), ("billing", "HPAYMT"), ("patient", "PATRQT")];
+    let cells = [
+        (("patient", "show"), &none, [false, true, false]),
+        (("patient", "sql"), &none, [true, true, false]),
+        (("patient", "show"), &merged, [false, true, true]),
+        (("patient", "labelled"), &labelled, [false, false, true]),
+        (("research", "research"), &none, [true, false, false]),
+        (("query", "query"), &none, [false; 3]),
+        (("audit", "audit"), &none, [false; 3]),
+        (("device", "show"), &none, [false; 3]),
+        (("H1", "beds"), &none, [false; 3]),
+        (("directory.Group", "fhir-search Group"), &none, [false, true, true]),
+        (("directory.Group", "fhir-search Group"), &content, [false; 3]),
+        (("directory.Practitioner.7", "fhir-read Practitioner"), &content, [false, true, true]),
+    ];
+    for (what, facts, wanted) in cells {
+        let found = users.map(|user| allows(user, AuditAction::Read, what, facts));
+        assert_eq!(found, wanted, "{what:?} {facts:?}");
+        for user in users {
+            assert!(!allows(user, AuditAction::Update, what, facts), "{user:?} {what:?}");
+            assert!(!allows((user.0, "TREAT"), AuditAction::Read, what, facts), "{user:?}");
+        }
+    }
+}

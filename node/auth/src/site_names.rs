@@ -13,15 +13,18 @@ use crate::directory::Directory;
 use crate::tls::ServerFiles;
 
 /// The roles of the policies that come with the program, sorted.
-pub const ROLES: [&str; 9] = [
+pub const ROLES: [&str; 12] = [
     "administrator",
     "auditor",
+    "billing",
     "clinician",
     "labelled-records",
     "operator",
+    "patient",
     "privacy-officer",
     "receiver",
     "records-manager",
+    "researcher",
     "system",
 ];
 

@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use actors_core::access::PATIENT_ROLE;
 use actors_core::found::tie;
 use actors_core::{AuditNote, Authority, Entity, Envelope, Header, Rejection};
 use actors_patient::{Patient, Withheld};
@@ -191,6 +192,30 @@ impl Gateway {
         let asked = (patient, &known.state);
         let labels = self.runtime.withheld_labels::<Patient>(caller.asking(), asked);
         Ok(Withheld::of(&known.state, &labels))
+    }
+
+    /// Whether the caller is the patient of a record, or of one that is merged with it, and may
+    /// read it.
+    ///
+    /// # Errors
+    /// [`SubmitError`] when the record cannot be read.
+    pub(crate) async fn is_own_record(
+        &self,
+        caller: &Caller,
+        (patient, operation): (&EntityId, &str),
+    ) -> Result<bool, SubmitError> {
+        let Authority::Granted(grant) = &caller.authority else { return Ok(false) };
+        if patient.kind() != EntityKind::Patient || !grant.has_role(PATIENT_ROLE) {
+            return Ok(false);
+        }
+        let snapshot = self.runtime.snapshot().await?;
+        let known = Box::pin(self.runtime.known_state::<Patient>(&*snapshot, patient)).await?;
+        Ok(grant.is_patient_of(patient, &Patient::facts(patient, &known.state))
+            && self.runtime.may_read::<Patient>(
+                caller.asking(),
+                (patient, &known.state),
+                operation,
+            ))
     }
 
     /// Refuses to retire a record into another for those from whom its patient keeps it: the other

@@ -1,6 +1,7 @@
 //! The scan: live rows of one kind at one version, in parts that run at once. Dropping the future
 //! ends the parts at their next page.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use actors_patient::Patient;
@@ -68,8 +69,10 @@ impl Scan {
         while let Some(current) = query {
             let page = self.snapshot.range(current.clone()).await?;
             for (key, value) in &page.items {
-                if self.is_own(&mut places, value) && self.is_shown(key, value).await? {
-                    self.look(&mut found, key, value)?;
+                if self.is_own(&mut places, value)
+                    && let Some(row) = self.shown_row(key, value).await?
+                {
+                    self.look(&mut found, key, &row)?;
                 }
             }
             query = current.after(&page);
@@ -96,22 +99,27 @@ impl Scan {
         places.may_see(runtime, asker.asking(), (&patient, place))
     }
 
-    /// Patients with a consent are asked whether it lets them be among those who are found; there
-    /// are few of them.
-    async fn is_shown(&self, key: &[u8], value: &[u8]) -> Result<bool, QueryError> {
+    /// The row as the caller may see it. The record is read only for the few patients who have a
+    /// consent, are restricted or are part of a merge.
+    async fn shown_row<'a>(
+        &self,
+        key: &[u8],
+        value: &'a [u8],
+    ) -> Result<Option<Cow<'a, [u8]>>, QueryError> {
         let has_consent = self.plan().kind == EntityKind::Patient
             && LiveRow::open(value).and_then(|row| row.count(slot::FLAGS)).unwrap_or(0)
                 & (1 << slot::flag::CONSENT)
                 != 0;
         if !has_consent {
-            return Ok(true);
+            return Ok(Some(Cow::Borrowed(value)));
         }
         let damaged = |_| SubmitError::Damaged { place: "key of a live row".to_owned() };
         let key = self.keys.entity_key(key).map_err(damaged)?;
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, &key);
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
         let (runtime, asker) = &self.judge;
-        Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)))
+        let row = || actors_patient::live::row_of_merge(&state).map_or(value.into(), Cow::Owned);
+        Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)).then(row))
     }
 
     async fn facilities(self) -> Result<ScanResult, QueryError> {

@@ -26,6 +26,8 @@ pub(crate) struct Document<'a> {
     pub(crate) person_ids: Vec<String>,
     /// How confidential what is read is, when more than usual.
     pub(crate) confidentiality: Option<&'a str>,
+    /// The strictest such code of any section read so far; `V` sorts after `R`.
+    pub(crate) strictest_section: Option<&'a str>,
     /// Tells what one person's documents say from what others' say with the same identifiers.
     scope: String,
     drafts: Vec<Made>,
@@ -59,6 +61,7 @@ impl<'a> Document<'a> {
             person: Value::Null,
             person_ids,
             confidentiality: None,
+            strictest_section: None,
             scope,
             drafts: Vec::new(),
             known: BTreeMap::new(),

@@ -88,6 +88,8 @@ pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
     let header = header::read(&mut document, &root);
     if let Some(body) = root.at("component/structuredBody") {
         let sections = section::read_all(&mut document, body);
+        // The Composition and the DocumentReference contain the text of every section.
+        document.confidentiality = document.confidentiality.max(document.strictest_section);
         header::add_composition(&mut document, &root, (&header, sections));
     }
     header::add_reference(&mut document, (&root, bytes), &header);

@@ -33,6 +33,7 @@ pub(crate) fn read_all<'a>(document: &mut Document<'a>, body: &'a Element) -> Ve
 fn read_one<'a>(document: &mut Document<'a>, section: &'a Element) -> Value {
     let outside = document.confidentiality;
     document.confidentiality = restriction(section).or(outside);
+    document.strictest_section = document.strictest_section.max(restriction(section));
     let mut entries = Vec::new();
     for element in section.children("entry").flat_map(statement::within) {
         let statement = Statement { element, parent: None, section: section.code(), depth: 0 };

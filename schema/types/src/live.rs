@@ -141,9 +141,10 @@ pub mod patient_slot {
         pub const DECEASED: u8 = 11;
         /// One bit: whether the record was retired into another.
         pub const MERGED: u8 = 12;
-        /// One bit: whether a consent has to be asked before the row is shown.
+        /// One bit: whether the record has to be read before the row is shown, because it has a
+        /// consent, is restricted as a whole or is part of a merge.
         pub const CONSENT: u8 = 13;
-        /// One bit: whether no resource says who may see the record, and it was not retired.
+        /// One bit: whether no resource says who may see the record, and it is in no merge.
         pub const PLAIN: u8 = 14;
     }
 }

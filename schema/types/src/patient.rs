@@ -21,7 +21,7 @@ use crate::history::{Measures, Series};
 use crate::ids::{EncounterId, EntityId, PrincipalId};
 use crate::measure::Measure;
 use crate::phi::Phi;
-use crate::privacy::AccessMarks;
+use crate::privacy::{AccessMarks, AttachedMarks};
 use crate::score::{Score, ScoreResult, Scores};
 use crate::time::Timestamp;
 
@@ -473,4 +473,7 @@ pub struct PatientState {
     /// Corrections that affected this record, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub corrections: Vec<Correction>,
+    /// What the other records of a merge say about access. Not part of the fold.
+    #[serde(skip)]
+    pub merge_marks: AttachedMarks,
 }

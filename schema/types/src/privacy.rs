@@ -1,8 +1,12 @@
 //! What a resource says about who may see the record: security labels and the patient's consent,
 //! in the words of FHIR R4 (`Resource.meta.security`, `Consent`).
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
+use crate::clinical::ResourceKey;
 use crate::time::Timestamp;
 
 /// What a resource says about access. Most say nothing.
@@ -21,6 +25,30 @@ impl AccessMarks {
         self.labels.is_empty() && self.consent.is_none()
     }
 }
+
+/// The consents and labels of the other records of a merge.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MergeMarks {
+    /// The keys of the other records.
+    pub records: BTreeSet<String>,
+    /// Their consents.
+    pub consents: Vec<Provision>,
+    /// Their labelled resources, with the labels.
+    pub labelled: Vec<(ResourceKey, Vec<String>)>,
+}
+
+/// [`MergeMarks`] as attached to a state when it is read. They are never stored or sent, and they
+/// are not part of the state: two states that differ only in them are equal.
+#[derive(Debug, Clone, Default)]
+pub struct AttachedMarks(pub Option<Arc<MergeMarks>>);
+
+impl PartialEq for AttachedMarks {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for AttachedMarks {}
 
 /// What a rule of a consent decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

@@ -19,7 +19,7 @@ use crate::view::{Timeline, View, replayed, without_parts};
 pub(super) fn operation(read: &Read) -> String {
     match read {
         Read::State => "show".to_owned(),
-        Read::OpenAlerts => "alerts".to_owned(),
+        Read::OpenAlerts => actors_core::access::READ_ALERTS.to_owned(),
         Read::Resource(key) => format!("fhir-read {}", key.resource_type),
         Read::ResourceVersion(key, _) => format!("fhir-vread {}", key.resource_type),
         Read::Resources { types } => format!("fhir-search {}", types.join(",")),

@@ -45,6 +45,7 @@ pub(super) fn decide_store_resources(
     let mut stored = plan.stored.into_iter();
     for (version, meaning) in plan.versions.iter().zip(meanings) {
         if version.outcome == WriteOutcome::Unchanged {
+            add_labels(draft, &version.key, meaning.marks.labels);
             continue;
         }
         if let Some(meta) = stored.next() {
@@ -111,6 +112,18 @@ pub(super) fn mark(draft: &mut Draft<'_>, key: &ResourceKey, marks: &AccessMarks
     if known.map_or(!marks.is_empty(), |known| known != marks) {
         draft.emit(Event::ResourceMarked { resource: key.clone(), marks: marks.clone() });
     }
+}
+
+/// Adds the labels of an unchanged resource that the release which stored it did not recognise.
+fn add_labels(draft: &mut Draft<'_>, key: &ResourceKey, labels: Vec<String>) {
+    if labels.is_empty() || draft.resource(key).is_none_or(|meta| meta.deleted) {
+        return;
+    }
+    let mut marks = draft.marks(key).cloned().unwrap_or_default();
+    marks.labels.extend(labels);
+    marks.labels.sort_unstable();
+    marks.labels.dedup();
+    mark(draft, key, &marks);
 }
 
 /// What a resource says beside what is kept of every resource.

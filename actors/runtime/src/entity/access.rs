@@ -4,10 +4,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-use actors_core::access::{Ask, Authority, Facts, Grant, Judge};
+use actors_core::access::{Ask, Authority, Facts, Grant, Judge, READ_ALERTS, SYSTEM_ROLE};
 use actors_core::consent::{self, Look};
 use actors_core::purpose::Needless;
-use actors_core::{AuditNote, Entity, Header, RECORD_CONSENT, Rejection};
+use actors_core::{AuditNote, ERASE, Entity, Header, RECORD_CONSENT, Rejection};
 use node_env::Clock;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
@@ -17,6 +17,8 @@ use schema_types::time::Timestamp;
 
 /// The purpose by which those claim an emergency who prove nothing.
 const EMERGENCY_PURPOSE: &str = "ETREAT";
+/// The purpose of patients who ask for their own data.
+const PATIENT_REQUEST: &str = "PATRQT";
 
 /// Who asks for something, and what for.
 #[derive(Debug, Clone, Copy)]
@@ -91,9 +93,13 @@ impl AccessControl {
         if judge.is_none() && note.action != AuditAction::Read {
             return Ok(());
         }
-        let facts = facts();
-        let consent = self.is_consented((request, grant), note, &facts).ok_or_else(denied)?;
-        let Some(judge) = judge else { return Ok(()) };
+        let mut facts = facts();
+        if facts.has_critical_alert && note.operation == READ_ALERTS {
+            // The labels are judged again, and what they hide is taken out of the answer.
+            facts.labels.clear();
+        }
+        let consent = self.is_consented((request, grant), (entity, note), &facts);
+        let Some(judge) = judge else { return consent.map(|_| ()).ok_or_else(denied) };
         let ask = Ask {
             principal: request.principal,
             grant,
@@ -102,9 +108,10 @@ impl AccessControl {
             operation: &note.operation,
             entity,
             facts: &facts,
-            consent,
+            consent: consent.unwrap_or(ConsentDecision::Unstated),
         };
-        if judge.allows(&ask) { Ok(()) } else { Err(denied()) }
+        let is_consented = consent.is_some() || is_report_of_system(judge.as_ref(), &ask);
+        if is_consented && judge.allows(&ask) { Ok(()) } else { Err(denied()) }
     }
 
     /// Refuses a change of consents by those whom they refuse, broken glass or not, and by those
@@ -153,23 +160,23 @@ impl AccessControl {
     pub(crate) fn is_consented(
         &self,
         (request, grant): (AccessRequest<'_>, &Grant),
-        note: &AuditNote,
+        access: (&EntityId, &AuditNote),
         facts: &Facts,
     ) -> Option<ConsentDecision> {
         let is_emergency = grant.is_emergency
             || (request.authority.is_unproven() && request.purpose == EMERGENCY_PURPOSE);
-        let stance = self.consent((request, grant), note, facts);
+        let stance = self.consent((request, grant), access, facts);
         (stance != ConsentDecision::Deny || is_emergency).then_some(stance)
     }
 
-    /// Consent is about looks: what is reported of a patient is written whoever may see it.
+    /// A refusal of everybody keeps patients neither from their record nor from having it erased.
     fn consent(
         &self,
         (request, grant): (AccessRequest<'_>, &Grant),
-        note: &AuditNote,
+        (entity, note): (&EntityId, &AuditNote),
         facts: &Facts,
     ) -> ConsentDecision {
-        if facts.consents.is_empty() || note.action != AuditAction::Read {
+        if facts.consents.is_empty() {
             return ConsentDecision::Unstated;
         }
         let look = Look {
@@ -180,6 +187,11 @@ impl AccessControl {
             resource_type: note.resource_type(),
             now: self.now(),
         };
+        let is_for_patient = note.operation == ERASE
+            || (request.purpose == PATIENT_REQUEST && grant.is_patient_of(entity, facts));
+        if is_for_patient && !consent::refuses_by_name(&facts.consents, &look) {
+            return ConsentDecision::Unstated;
+        }
         consent::decide(&facts.consents, &look)
     }
 
@@ -199,4 +211,27 @@ impl AccessControl {
         labels.extend(Needless::of(request.purpose).map(|needless| needless.label().to_owned()));
         labels
     }
+}
+
+/// Whether a write comes from a sending system, which no refusal stops: a result that is not filed
+/// endangers the patient. That is a principal with the role for it, or, under a site's own
+/// policies, one that may read no patient at all.
+fn is_report_of_system(judge: &dyn Judge, ask: &Ask<'_>) -> bool {
+    if ask.action == AuditAction::Read || ask.operation == ERASE {
+        return false;
+    }
+    // The user behind an app that only writes is still a user.
+    let grant = Grant { scopes: None, ..ask.grant.clone() };
+    let may_read = |purpose: &str| {
+        judge.allows(&Ask {
+            grant: &grant,
+            purpose,
+            action: AuditAction::Read,
+            operation: "show",
+            facts: &Facts { facilities: ask.facts.facilities.clone(), ..Facts::default() },
+            consent: ConsentDecision::Permit,
+            ..*ask
+        })
+    };
+    grant.has_role(SYSTEM_ROLE) || !(may_read(ask.purpose) || may_read("TREAT"))
 }

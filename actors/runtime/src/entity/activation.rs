@@ -28,7 +28,7 @@ impl Entities {
         slot: &Arc<Slot<E>>,
     ) -> Result<ActorRef<EntityMessage<E>>, SubmitError> {
         let snapshot = self.core.store.begin().await?;
-        let loaded = load::load::<E>(&*snapshot, &slot.residency.entity).await?;
+        let loaded = load::load_alone::<E>(&*snapshot, &slot.residency.entity).await?;
         let (node, residency) = (Arc::clone(&self.context), Arc::clone(&slot.residency));
         let (behaviour, start) = (EntityActor::<E>(PhantomData), Start { node, residency, loaded });
         let Some(supervisor) = self.supervision.supervisor() else {

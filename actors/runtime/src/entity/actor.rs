@@ -156,7 +156,7 @@ impl<E: Entity> Resident<E> {
         // Units of the void state that still wait fail by themselves; then the store is current.
         self.residency.units_settled().await;
         let snapshot = self.node.core.store.begin().await?;
-        let loaded = load::load::<E>(&*snapshot, &self.residency.entity).await?;
+        let loaded = load::load_alone::<E>(&*snapshot, &self.residency.entity).await?;
         self.decider.reset(loaded);
         self.node.core.metrics.entities_reloaded.add(1);
         Ok(())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::commit::core::Core;
 use crate::entity::access::AccessControl;
 use crate::entity::holds::Holds;
+use crate::read::known_states::KnownStates;
 
 /// The node as its actors see it.
 pub(crate) struct NodeContext {
@@ -13,4 +14,6 @@ pub(crate) struct NodeContext {
     pub(crate) access: AccessControl,
     /// The entities that are held for groups of other nodes.
     pub(crate) holds: Holds,
+    /// States of other entities, as last read.
+    pub(crate) known_states: Arc<KnownStates>,
 }

@@ -218,6 +218,9 @@ impl<E: Entity> Decider<E> {
     ) -> Result<Decided<E::Reply>, SubmitError> {
         let Envelope { header, command } = envelope;
         let consent_change = E::consent_change(&command);
+        if let Some(search) = self.merge_to_read(&header) {
+            Box::pin(self.read_merge(node, search)).await?;
+        }
         let done_key = attachments.once.then(|| self.done_key(&header));
         if let Some(key) = &done_key
             && let Some(known) = self.done_before(node, &header, key).await?
@@ -238,13 +241,14 @@ impl<E: Entity> Decider<E> {
             true => self.withheld(node, &header),
             false => None,
         };
+        let written = E::labels_written(&self.state, &command);
         let command = self.with_labels_kept(node, &header, command);
         let state = withheld.as_ref().unwrap_or(&self.state);
         let decided = E::decide_in_form(state, &context, command, node.core.barrier.form());
         // Also before a rejection: it would tell what there is.
         let note = decided.as_ref().map_or_else(|rejection| &rejection.audit, |one| &one.audit);
         if consent_change != ConsentChange::Only
-            && let Err(denied) = self.check_access(node, &header, note)
+            && let Err(denied) = self.check_access_to(node, &header, note, written)
         {
             return self.denied(node, &header, denied);
         }

@@ -30,7 +30,12 @@ pub struct Entities {
 impl Entities {
     pub(crate) fn new(core: Arc<Core>) -> Self {
         let access = AccessControl::new(Arc::clone(&core.clock));
-        let context = NodeContext { core: Arc::clone(&core), access, holds: Holds::default() };
+        let context = NodeContext {
+            core: Arc::clone(&core),
+            access,
+            holds: Holds::default(),
+            known_states: Arc::default(),
+        };
         Self {
             context: Arc::new(context),
             patients: ActorRegistry::new(&core),

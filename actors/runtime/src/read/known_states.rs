@@ -18,6 +18,7 @@ use crate::limits::{
 };
 use crate::rows::entity_ref;
 use crate::rows::load::{self, JournalEnd, Loaded};
+use crate::rows::merge::MergeSearch;
 
 /// A state with the journal that it was made of.
 #[derive(Clone)]
@@ -104,8 +105,35 @@ impl KnownStates {
         Some(work(&mut part.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    /// The state as a snapshot of the store has it, or a newer one that is durable as well.
+    /// The state as a snapshot of the store has it, or a newer one that is durable as well, with
+    /// what the other records of its merge say about access.
     pub(crate) async fn load<E: Entity>(
+        &self,
+        snapshot: &dyn Snapshot,
+        entity: &EntityId,
+    ) -> Result<Arc<Loaded<E::State>>, SubmitError> {
+        let mut loaded = self.load_alone::<E>(snapshot, entity).await?;
+        if let Some(search) = MergeSearch::<E>::begin(entity, &loaded.state) {
+            let search = Box::pin(self.complete(snapshot, search)).await?;
+            search.attach(&mut Arc::make_mut(&mut loaded).state);
+        }
+        Ok(loaded)
+    }
+
+    /// Reads the records that a search still wants.
+    pub(crate) async fn complete<E: Entity>(
+        &self,
+        snapshot: &dyn Snapshot,
+        mut search: MergeSearch<E>,
+    ) -> Result<MergeSearch<E>, SubmitError> {
+        while let Some(other) = search.wanted() {
+            let loaded = self.load_alone::<E>(snapshot, &other).await?;
+            search.add(other, loaded);
+        }
+        Ok(search)
+    }
+
+    async fn load_alone<E: Entity>(
         &self,
         snapshot: &dyn Snapshot,
         entity: &EntityId,

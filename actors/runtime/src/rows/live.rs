@@ -15,7 +15,7 @@ use schema_types::live::ROW_VERSION;
 
 use crate::rows::entity_ref;
 
-pub(crate) use fill::complete_mark;
+pub(crate) use fill::{complete_mark, renew};
 pub use fill::{fill, is_complete};
 
 /// How the tuple form of a whole number without bytes begins.

@@ -1,5 +1,7 @@
 //! Loading an entity: snapshot, then the journal behind it (DET-1).
 
+use std::sync::Arc;
+
 use actors_core::Entity;
 use actors_store::keys::{self, Family};
 use actors_store::{KeyRange, RangeQuery, Snapshot};
@@ -12,6 +14,7 @@ use crate::error::SubmitError;
 use crate::limits::{PAGE_ITEMS_MAX, REPEAT_EVENTS_MAX};
 use crate::rows::blob;
 use crate::rows::entity_ref;
+use crate::rows::merge::MergeSearch;
 
 /// An entity's state and the journal sequence up to which it is folded.
 #[derive(Debug, Clone)]
@@ -61,12 +64,36 @@ pub fn state_hash<E: Entity>(state: &E::State) -> [u8; 32] {
     MessageDigest::of(&E::encode_state(state)).0
 }
 
-/// Loads an entity from its snapshot and journal.
+/// Loads an entity from its snapshot and journal, with what the other records of its merge say
+/// about access.
 ///
 /// # Errors
 /// [`SubmitError::Damaged`] when a snapshot does not match its digest, a row does not decode or a
 /// sequence number is missing.
 pub async fn load<E: Entity>(
+    snapshot: &dyn Snapshot,
+    entity: &EntityId,
+) -> Result<Loaded<E::State>, SubmitError> {
+    let mut loaded = folded::<E>(snapshot, entity).await?.0;
+    if let Some(search) = MergeSearch::<E>::begin(entity, &loaded.state) {
+        Box::pin(complete(snapshot, search)).await?.attach(&mut loaded.state);
+    }
+    Ok(loaded)
+}
+
+async fn complete<E: Entity>(
+    snapshot: &dyn Snapshot,
+    mut search: MergeSearch<E>,
+) -> Result<MergeSearch<E>, SubmitError> {
+    while let Some(other) = search.wanted() {
+        let loaded = load_alone::<E>(snapshot, &other).await?;
+        search.add(other, Arc::new(loaded));
+    }
+    Ok(search)
+}
+
+/// Loads an entity without reading the other records of its merge. Not for access decisions.
+pub(crate) async fn load_alone<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<Loaded<E::State>, SubmitError> {

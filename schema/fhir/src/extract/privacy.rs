@@ -20,6 +20,9 @@ const DEPTH_MAX: usize = 6;
 
 /// The code system of how confidential something is.
 pub const CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
+const CONFIDENTIALITY_OID: &str = "urn:oid:2.16.840.1.113883.5.25";
+/// HL7 v2 table 0272, the codes of TXA-18.
+const DOCUMENT_CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v2-0272";
 /// The code system of why something is sensitive.
 pub const SENSITIVITY: &str = "http://terminology.hl7.org/CodeSystem/v3-ActCode";
 /// What `Consent.provision.action` has for looking at data.
@@ -30,7 +33,7 @@ const NOT_ENFORCED: [&str; 3] = ["code", "data", "dataPeriod"];
 /// What a resource says about access; `None` for a consent with more rules or names than are read.
 pub(super) fn marks(resource: &Resource) -> Option<AccessMarks> {
     let value = resource.value();
-    let labels = labels(list(value.pointer("/meta/security")));
+    let labels = labels(value);
     let is_consent = resource.resource_type() == "Consent" && is_in_force(value);
     let consent = if is_consent { Some(consent(value)?) } else { None };
     let consent = consent.filter(|rule| *rule != Provision::default());
@@ -41,18 +44,55 @@ fn list(value: Option<&Value>) -> &[Value] {
     value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Labels that ask for more care than any clinical record does.
-fn labels(codings: &[Value]) -> Vec<String> {
-    let is_meant = |coding: &&Value| match text(coding, "system") {
-        CONFIDENTIALITY => matches!(text(coding, "code"), "R" | "V"),
-        SENSITIVITY => !text(coding, "code").is_empty(),
-        _ => false,
-    };
-    let codes = codings.iter().filter(is_meant);
-    let mut labels: Vec<String> = codes.map(|coding| text(coding, "code").to_owned()).collect();
+/// Labels that ask for more care than any clinical record does. A Bundle has those of its entries.
+fn labels(value: &Value) -> Vec<String> {
+    let entries = if text(value, "resourceType") == "Bundle" { value.get("entry") } else { None };
+    let within = list(entries).iter().filter_map(|entry| entry.get("resource"));
+    let codes = std::iter::once(value).chain(within).flat_map(own_labels);
+    let mut labels: Vec<String> = codes.map(str::to_owned).collect();
     labels.sort_unstable();
     labels.dedup();
     labels
+}
+
+/// The labels in `meta.security` and in the elements that documents have for them.
+fn own_labels(value: &Value) -> Vec<&str> {
+    let mut labels: Vec<&str> =
+        list(value.pointer("/meta/security")).iter().filter_map(label).collect();
+    match text(value, "resourceType") {
+        "DocumentReference" => {
+            let concepts = list(value.get("securityLabel")).iter();
+            let codings = concepts.flat_map(|concept| list(concept.get("coding")));
+            labels.extend(codings.filter_map(document_label));
+        }
+        "Composition" => labels.extend(restriction(text(value, "confidentiality"))),
+        _ => {}
+    }
+    labels
+}
+
+fn restriction(code: &str) -> Option<&str> {
+    matches!(code, "R" | "V").then_some(code)
+}
+
+fn label(coding: &Value) -> Option<&str> {
+    let code = text(coding, "code");
+    match text(coding, "system") {
+        CONFIDENTIALITY => restriction(code),
+        SENSITIVITY => (!code.is_empty()).then_some(code),
+        _ => None,
+    }
+}
+
+/// Documents also come with the codes of TXA-18 (`RE` and `VR` in HL7 v2.3), with the OID that CDA
+/// uses, or without a code system.
+fn document_label(coding: &Value) -> Option<&str> {
+    match (text(coding, "system"), text(coding, "code")) {
+        (DOCUMENT_CONFIDENTIALITY, "RE") => Some("R"),
+        (DOCUMENT_CONFIDENTIALITY, "VR") => Some("V"),
+        (DOCUMENT_CONFIDENTIALITY | CONFIDENTIALITY_OID | "", code) => restriction(code),
+        _ => label(coding),
+    }
 }
 
 fn codes(codeables: &[Value]) -> impl Iterator<Item = &str> {
@@ -199,5 +239,30 @@ mod tests {
         let found =
             marks_of(json!({ "resourceType": "Condition", "meta": { "security": security } }));
         assert_eq!(found.unwrap().labels, ["ETH", "PSY", "R"]);
+    }
+
+    #[test]
+    fn documents_are_labelled_by_their_own_elements() {
+        let labels = |value: Value| marks_of(value).unwrap().labels.join(" ");
+        let cells = [
+            (CONFIDENTIALITY, "V", "V"),
+            (CONFIDENTIALITY, "N", ""),
+            (CONFIDENTIALITY_OID, "R", "R"),
+            (DOCUMENT_CONFIDENTIALITY, "R", "R"),
+            (DOCUMENT_CONFIDENTIALITY, "VR", "V"),
+            (DOCUMENT_CONFIDENTIALITY, "U", ""),
+            (SENSITIVITY, "PSY", "PSY"),
+            ("urn:own", "R", ""),
+        ];
+        for (system, code, wanted) in cells {
+            let label = json!([{ "coding": [{ "system": system, "code": code }] }]);
+            let document = json!({ "resourceType": "DocumentReference", "securityLabel": label });
+            assert_eq!(labels(document), wanted, "{system} {code}");
+        }
+        for (code, wanted) in [("R", "R"), ("V", "V"), ("N", ""), ("M", "")] {
+            let resource = json!({ "resourceType": "Composition", "confidentiality": code });
+            let bundle = json!({ "resourceType": "Bundle", "entry": [{ "resource": resource }] });
+            assert_eq!([labels(resource), labels(bundle)], [wanted; 2], "{code}");
+        }
     }
 }

@@ -109,6 +109,7 @@ pub(super) fn read_state(
         trend: read_trend(reader)?,
         plans: read_map(reader.get_plans(), read_kept_plan, "plan")?,
         corrections: read_list(reader.get_corrections(), read_correction)?,
+        merge_marks: schema_types::privacy::AttachedMarks::default(),
     })
 }
 

@@ -1,14 +1,39 @@
 //! Whether somebody may have what an entity decided, by that entity's own state.
 
-use actors_core::{AuditNote, Entity, Facts, Header, Rejection};
+use std::collections::BTreeMap;
+
+use actors_core::{AuditNote, Authority, Entity, Facts, Header, Rejection};
 use schema_types::audit::{AuditAction, AuditOutcome};
 
 use super::{Decided, Decider, UnitParts};
 use crate::entity::access::AccessRequest;
 use crate::entity::context::NodeContext;
 use crate::error::SubmitError;
+use crate::rows::merge::MergeSearch;
 
 impl<E: Entity> Decider<E> {
+    /// The other records to read before a command is judged. What was read for an earlier command
+    /// is dropped.
+    pub(super) fn merge_to_read(&mut self, header: &Header) -> Option<MergeSearch<E>> {
+        let entity = &self.residency.entity;
+        E::attach_merged(entity, &mut self.state, Some(&BTreeMap::new()));
+        if header.authority == Authority::Internal {
+            return None;
+        }
+        MergeSearch::begin(entity, &self.state)
+    }
+
+    /// Reads the consents and labels of the other records of a merge.
+    pub(super) async fn read_merge(
+        &mut self,
+        node: &NodeContext,
+        search: MergeSearch<E>,
+    ) -> Result<(), SubmitError> {
+        let snapshot = node.core.store.begin().await?;
+        node.known_states.complete(&*snapshot, search).await?.attach(&mut self.state);
+        Ok(())
+    }
+
     /// Refuses what policies do not allow, by the state that is asked for.
     pub(super) fn check_access(
         &self,
@@ -16,9 +41,23 @@ impl<E: Entity> Decider<E> {
         header: &Header,
         note: &AuditNote,
     ) -> Result<(), Rejection> {
-        let request = AccessRequest::of(header);
+        self.check_access_to(node, header, note, Vec::new())
+    }
+
+    /// The same for a command that changes parts with these labels.
+    pub(super) fn check_access_to(
+        &self,
+        node: &NodeContext,
+        header: &Header,
+        note: &AuditNote,
+        labels: Vec<String>,
+    ) -> Result<(), Rejection> {
         let entity = self.entity();
-        node.access.check(request, (entity, note), || E::facts(entity, &self.state))
+        node.access.check(AccessRequest::of(header), (entity, note), || {
+            let mut facts = E::facts(entity, &self.state);
+            facts.labels.extend(labels);
+            facts
+        })
     }
 
     /// Refuses a change of what its patient decided about who may see a record.

@@ -7,7 +7,7 @@ use actors_facility::Facility;
 use actors_patient::Patient;
 use actors_store::keys::{self, Family};
 use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, ReadError};
-use actors_store::{Snapshot, Version};
+use actors_store::{Snapshot, Store, Version};
 use bytes::Bytes;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 
@@ -113,11 +113,25 @@ async fn fill_one(node: &dyn Host, entity: &EntityId) -> Result<bool, SubmitErro
     Ok(false)
 }
 
+/// Makes the row of a patient again if the stored one differs from what this release writes.
+///
+/// # Errors
+/// [`SubmitError`] when the store refuses or the patient does not load.
+pub(crate) async fn renew(store: &dyn Store, patient: &EntityId) -> Result<(), SubmitError> {
+    let snapshot = store.begin().await?;
+    let (Some(row), sequence) = row::<Patient>(&*snapshot, patient).await? else { return Ok(()) };
+    if snapshot.get(&row_key(patient)).await?.is_some_and(|stored| stored == row) {
+        return Ok(());
+    }
+    store.commit(request(patient, row, (sequence, &*snapshot))).await?;
+    Ok(())
+}
+
 async fn row<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<(Option<Vec<u8>>, Version), SubmitError> {
-    let loaded = load::load::<E>(snapshot, entity).await?;
+    let loaded = load::load_alone::<E>(snapshot, entity).await?;
     Ok((E::live_row(entity, &loaded.state), loaded.sequence))
 }
 

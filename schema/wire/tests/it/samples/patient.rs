@@ -440,6 +440,7 @@ fn full_state() -> PatientState {
         trend: Default::default(),
         plans: BTreeMap::new(),
         corrections: Vec::new(),
+        merge_marks: schema_types::privacy::AttachedMarks::default(),
     }
 }
 

@@ -429,6 +429,7 @@ impl Tape {
             }),
             trend: self.trend(),
             corrections: Vec::new(),
+            merge_marks: schema_types::privacy::AttachedMarks::default(),
             plans: self.map(Self::kept_plan),
         }
     }

@@ -369,6 +369,7 @@ fn state(seed: &Seed) -> PatientState {
         marks: BTreeMap::new(),
         trend: Default::default(),
         corrections: Vec::new(),
+        merge_marks: schema_types::privacy::AttachedMarks::default(),
         plans: BTreeMap::from([(seed.key(), kept_plan(seed))]),
     }
 }
