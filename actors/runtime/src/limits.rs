@@ -82,6 +82,11 @@ pub const BATCH_SHARE_DIVISOR: usize = 4;
 pub const BATCH_UNITS_FEW: usize = 48;
 /// Entities that one audit record may point to.
 pub const TOUCHED_MAX: usize = 10_000;
+/// Bytes of the set of patients in one audit record. The rest of the record's 64 KiB is for its
+/// five names.
+pub const PATIENT_SET_BYTES_MAX: usize = 48 * 1_024;
+/// Patients per bucket from which an audit record is indexed by bucket instead of by patient.
+pub const BUCKET_PATIENTS_MIN: usize = 16;
 /// Audit leaves between heads that are kept for good.
 pub const HEAD_INTERVAL_LEAVES: usize = 1_024;
 /// Entities of one kind that write a snapshot before they sleep, at once.
@@ -146,6 +151,8 @@ pub const GROUP_CLOSING_MS_MAX: u64 = 250;
 /// How often an owner that holds an entity looks whether its shard closes, and pause before a mark
 /// is renewed again, milliseconds.
 pub const GROUP_PAUSE_MS: u64 = 50;
+/// Other records of a merge that are read for an access decision. Beyond that access is refused.
+pub const MERGED_RECORDS_MAX: usize = 1_024;
 
 const _: () = assert!(GROUP_PREPARE_MS_MAX < GROUP_HOLD_MS_MAX);
 const _: () = assert!(GROUP_BYTES_MAX < actors_store::limits::TRANSACTION_BYTES_MAX);

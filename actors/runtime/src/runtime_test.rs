@@ -1,6 +1,7 @@
 //! The shell over the in-memory store: what callers may rely on.
 
 mod cluster;
+mod disclosed;
 mod group_faults;
 mod group_random;
 mod groups;

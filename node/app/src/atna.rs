@@ -157,7 +157,7 @@ mod tests {
             events: 0,
             client: Some([192, 0, 2, 7].into()),
         };
-        let frame = frame(&TrailEntry { shard: 3, index: 7, record }, "node 1");
+        let frame = frame(&TrailEntry { shard: 3, index: 7, record, patients: None }, "node 1");
         let text = String::from_utf8(frame).unwrap();
         let (length, message) = text.split_once(' ').unwrap();
         assert_eq!(length.parse(), Ok(message.len()));

@@ -4,7 +4,7 @@
 //! Every access is judged as a look into the record of the patient, and audited there before the
 //! answer goes out (AUD-1).
 
-mod access;
+pub(crate) mod access;
 mod admit;
 mod commitment;
 mod filing;
@@ -200,7 +200,12 @@ pub struct Instance {
     /// The issuer of a Patient ID that names none.
     issuer: String,
     current: Arc<filing::CurrentPatient>,
+    /// Whether the purpose of use hides who the patient is.
+    is_anonymous: bool,
 }
+
+/// See [`Instance::content_key`].
+pub(crate) type ContentKey = ([u8; 32], Option<String>);
 
 impl std::fmt::Debug for Instance {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -210,9 +215,10 @@ impl std::fmt::Debug for Instance {
 }
 
 impl Instance {
-    /// SHA-256 of its file.
-    pub(crate) const fn digest(&self) -> [u8; 32] {
-        self.record.digest
+    /// Identifies the bytes that [`Archive::read`] returns: the SHA-256 of the stored file, and the
+    /// Patient ID of a copy without identity.
+    pub(crate) fn content_key(&self) -> ContentKey {
+        (self.record.digest, self.is_anonymous.then(|| self.current.record.key.clone()))
     }
 }
 

@@ -6,8 +6,9 @@ mod accounts;
 mod alerts;
 mod audit;
 mod audit_event;
-mod balp;
+pub(crate) mod balp;
 mod bedside;
+mod breach;
 mod calls;
 mod claims;
 mod cluster;
@@ -165,7 +166,7 @@ fn other_routes() -> Router<Arc<App>> {
         .route("/api/v1/audit/emergencies", get(emergencies::get_emergencies))
         .route("/api/v1/audit/unusual", get(unusual::get_unusual))
         .route("/api/v1/audit/review/{emergency}", post(review::post_review))
-        .route("/api/v1/audit/principals/{principal}", get(review::get_principal))
+        .route("/api/v1/audit/principals/{principal}", get(breach::get_principal))
         .merge(people_routes())
         .merge(cluster_routes())
 }

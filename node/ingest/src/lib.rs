@@ -17,19 +17,26 @@
 //! | `item_id`, `merged` | where the orders, claims and other items of a patient are stored |
 //! | `corrections` | moves and retracts misfiled data, and splits records |
 //! | `quarantine`, `repair`, `rehearsal` | refused input, suggested repairs, and dry runs |
+//! | `erasure` | removes the copies of an erased patient's data outside her record |
 //! | `reconcile` | compares derived data with the journal, and repairs it |
+//! | `relabel` | applies the labels of documents that earlier releases stored |
 //! | `test_data` | keeps test and training data out of patient records |
 //! | `definitions` | the code systems, value sets and concept maps that are stored |
 //! | `feed`, `history`, `arrivals`, `usual` | alerts, the past, traffic, unusual accesses |
+//! | `authorizations` | which SMART apps each user has authorised |
+//! | `disclosure` | the access decision and audit record for answers about several patients |
 //! | `gateway`, `error`, `limits`, `json` | what all of them use |
 
 mod api;
 pub mod arrivals;
+mod authorizations;
 pub mod call_lists;
 mod corrections;
 mod definitions;
 pub mod device_feed;
+pub mod disclosure;
 mod duplicates;
+mod erasure;
 pub mod error;
 pub mod feed;
 pub mod feed_health;
@@ -56,6 +63,7 @@ pub mod people;
 pub mod quarantine;
 pub mod reconcile;
 mod rehearsal;
+pub mod relabel;
 mod repair;
 pub mod resources;
 pub mod server;
@@ -64,4 +72,6 @@ pub mod test_data;
 mod usual;
 mod waiting;
 
+pub use erasure::resume as resume_erasures;
+pub use fhir::linked::migration::file_linked_resources;
 pub use fhir::{follow_older_writers, search_index_rows};

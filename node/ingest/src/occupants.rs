@@ -4,15 +4,59 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::purpose::Needless;
-use actors_facility::command::{BedBoard, Occupancy, Occupant};
-use actors_patient::{Patient, State, Withheld};
-use actors_runtime::{SubmitError, live, load};
-use actors_store::Snapshot;
+use actors_facility::Facility;
+use actors_facility::command::{BedBoard, Command, Occupancy, Occupant, Read, Reply};
+use actors_patient::Patient;
+use actors_runtime::{Attachments, Outcome, SubmitError};
 use schema_types::ids::EntityId;
-use schema_types::live::patient_slot as slot;
-use schema_wire::live::LiveRow;
 
+use crate::disclosure::{Disclosed, Disclosure};
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::{Caller, Gateway};
+
+const OPERATION: &str = "facility-bed-board";
+
+/// The bed board of a facility, and the occupants who must not be named. The audit record lists
+/// the others; `source` is the interface.
+///
+/// # Errors
+/// [`SubmitError`] when the facility refuses or a record cannot be read.
+pub async fn bed_board(
+    gateway: &Gateway,
+    caller: &Caller,
+    (source, facility): (&'static str, &EntityId),
+) -> Result<Disclosed<(BedBoard, Unnamed)>, SubmitError> {
+    let (board, mut disclosure) = read_board(gateway, caller, (source, facility)).await?;
+    let unnamed = Unnamed::of(gateway, &mut disclosure, &board).await?;
+    disclosure.release((board, unnamed)).await
+}
+
+/// The bed board for an answer that names no occupant.
+pub(crate) async fn board_for_counts(
+    gateway: &Gateway,
+    caller: &Caller,
+    facility: &EntityId,
+) -> Result<BedBoard, SubmitError> {
+    let (board, disclosure) = read_board(gateway, caller, ("api", facility)).await?;
+    Ok(disclosure.release(board).await?.into_inner())
+}
+
+/// The facility judges the access and records a refusal. The disclosure records an answer.
+async fn read_board(
+    gateway: &Gateway,
+    caller: &Caller,
+    (source, facility): (&'static str, &EntityId),
+) -> Result<(BedBoard, Disclosure), SubmitError> {
+    let disclosure = Disclosure::new(gateway, caller, (facility.clone(), OPERATION)).via(source);
+    let question = Command::Read(Read::BedBoard);
+    let envelope = gateway.envelope(caller, &disclosure.origin(), facility.clone(), question);
+    let attachments = Attachments { recorded: true, ..Attachments::default() };
+    let outcome = gateway.runtime.submit::<Facility>(envelope, attachments).await?;
+    let Outcome::Done { reply: Reply::BedBoard(board), .. } = outcome else {
+        return Err(SubmitError::OutcomeUnknown);
+    };
+    Ok((board, disclosure))
+}
 
 /// Occupants of a bed board of whom somebody is told no more than that they are there, and the
 /// records into which those of others were retired since they lie there.
@@ -23,40 +67,32 @@ pub struct Unnamed {
 }
 
 impl Unnamed {
-    /// Those who refuse to be seen, whose stay has a label that the caller may not see, who are
-    /// erased, and everybody when the purpose does without names. Cost: one live row an occupant,
-    /// and the record of each that says something about who may see it.
-    ///
-    /// # Errors
-    /// [`SubmitError`] when a record cannot be read.
-    pub async fn of(
+    /// Those whom the caller may not see, whose stay has a label that the caller may not see, who
+    /// are erased, and everybody when the purpose does without names. Adds the others to the
+    /// disclosure.
+    async fn of(
         gateway: &Gateway,
-        caller: &Caller,
+        disclosure: &mut Disclosure,
         board: &BedBoard,
     ) -> Result<Self, SubmitError> {
-        let snapshot = gateway.runtime.snapshot().await?;
+        let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
         let mut unnamed = Self::default();
         for occupant in occupants(board) {
             let patient = &occupant.patient;
-            if is_plain(&*snapshot, patient).await? {
-                if !is_named_when_plain(gateway, caller, patient) {
-                    unnamed.hidden.insert(occupant.clone());
-                }
-                continue;
-            }
-            let record = Box::pin(load::load::<Patient>(&*snapshot, patient)).await?;
-            let (asking, known) = (caller.asking(), (patient, &record.state));
-            let labels = gateway.runtime.withheld_labels::<Patient>(asking, known);
-            let withheld = Withheld::of(&record.state, &labels);
-            let is_named = record.sequence > 0
-                && gateway.runtime.has_consent::<Patient>(asking, known)
-                && withheld.needless() != Some(Needless::Identity)
-                && !withheld.hides_stay(&occupant.encounter);
-            if !is_named {
+            let record =
+                Box::pin(gateway.runtime.known_state::<Patient>(&snapshot, patient)).await?;
+            let permit = disclosure.check_state(patient, &record.state).filter(|permit| {
+                record.sequence > 0
+                    && permit.withheld().needless() != Some(Needless::Identity)
+                    && !permit.withheld().hides_stay(&occupant.encounter)
+            });
+            let Some(permit) = permit else {
                 unnamed.hidden.insert(occupant.clone());
-            }
-            if let Some((into, _)) = record.state.merged_into {
-                unnamed.joined.insert(patient.clone(), into);
+                continue;
+            };
+            disclosure.add(&permit);
+            if let Some((into, _)) = &record.state.merged_into {
+                unnamed.joined.insert(patient.clone(), into.clone());
             }
         }
         Ok(unnamed)
@@ -73,21 +109,6 @@ impl Unnamed {
     pub fn merged_into(&self, occupant: &Occupant) -> Option<&EntityId> {
         self.joined.get(&occupant.patient)
     }
-}
-
-/// Whether the live row of a patient says that the record leaves to others who may see it.
-async fn is_plain(snapshot: &dyn Snapshot, patient: &EntityId) -> Result<bool, SubmitError> {
-    let row = snapshot.get(&live::row_key(patient)).await?;
-    let flags = row.as_deref().and_then(LiveRow::open).and_then(|row| row.count(slot::FLAGS));
-    Ok(flags.is_some_and(|flags| flags >> slot::flag::PLAIN & 1 == 1))
-}
-
-/// Whether somebody is told of a patient whose record says nothing about that.
-fn is_named_when_plain(gateway: &Gateway, caller: &Caller, patient: &EntityId) -> bool {
-    let (asking, nothing) = (caller.asking(), State::default());
-    let labels = gateway.runtime.withheld_labels::<Patient>(asking, (patient, &nothing));
-    gateway.runtime.has_consent::<Patient>(asking, (patient, &nothing))
-        && Withheld::of(&nothing, &labels).needless() != Some(Needless::Identity)
 }
 
 fn occupants(board: &BedBoard) -> impl Iterator<Item = &Occupant> {

@@ -78,7 +78,7 @@ pub async fn ask(
     }
 }
 
-/// Runs a query. Exactly one audit record is durable before the answer is given, also when it is
+/// Runs a query. Its audit record is durable before the answer is given, also when it is
 /// refused; a query that is dropped on the way shows nothing and leaves none.
 ///
 /// # Errors
@@ -103,7 +103,7 @@ pub async fn run(
     let deadline = Duration::from_millis(limits.deadline_ms);
     let looked =
         tokio::time::timeout(deadline, look(runtime, tenant, query, (asker, limits))).await;
-    let answer = match looked.unwrap_or(Err(QueryError::TooLong)) {
+    let (answer, disclosed) = match looked.unwrap_or(Err(QueryError::TooLong)) {
         Ok(answer) => answer,
         Err(error) => return Err(refuse(runtime, tenant, asker, shown, error).await),
     };
@@ -112,19 +112,20 @@ pub async fn run(
         matched: answer.matched,
         scanned: answer.scanned,
         returned: answer.rows.len(),
-        entities: &answer.entities,
+        entities: &disclosed,
     };
     audit::answered(runtime, tenant, asker, &seen).await?;
     Ok(answer)
 }
 
-/// The answer, which nobody may see before its audit record is durable.
+/// The answer and the entities that it identifies. Nobody may see it before its audit record is
+/// durable.
 async fn look(
     runtime: &Runtime,
     tenant: &TenantId,
     query: &Query,
     (asker, limits): (&QueryCaller, QueryLimits),
-) -> Result<QueryAnswer, QueryError> {
+) -> Result<(QueryAnswer, Vec<EntityId>), QueryError> {
     let plan = &query.plan;
     let reach = Reach::of(runtime, tenant, asker.asking());
     reach.check(plan.kind)?;
@@ -152,20 +153,20 @@ async fn look(
     let (matched, scanned) = (found.matched, found.scanned);
     let at = Row { live: None, key: &[], keys: &keys, cells: &[], moment };
     let AnswerRows { rows, truncated } = found.into_answered(plan, limits, &at);
-    let entities = match plan.grouping {
-        None => rows.iter().map(|row| entity(tenant, query, (&keys, row))).collect(),
-        Some(_) => Ok(Vec::new()),
-    };
-    Ok(QueryAnswer {
+    let identified = rows.iter().filter(|row| !row.row_key.is_empty());
+    let disclosed = identified.map(|row| entity(tenant, query, (&keys, row)));
+    let disclosed = disclosed.collect::<Result<Vec<EntityId>, SubmitError>>()?;
+    let answer = QueryAnswer {
         columns: query.columns(),
         rows: rows.into_iter().map(|row| values(&plan.outputs, row)).collect(),
-        entities: entities?,
+        entities: if plan.grouping.is_none() { disclosed.clone() } else { Vec::new() },
         matched,
         scanned,
         version,
         truncated,
         complete,
-    })
+    };
+    Ok((answer, disclosed))
 }
 
 /// Clears the flag, also when the task is dropped half way because the node stops.

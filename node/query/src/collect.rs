@@ -14,6 +14,7 @@ use crate::tree::{Any, Cell, Row};
 pub(crate) struct Ranked {
     /// Ends with the row's key, so that no two are equal.
     pub(crate) rank: Vec<u8>,
+    /// The key of the live row. Empty for a group, unless it is grouped by the entity's key.
     pub(crate) row_key: Box<[u8]>,
     pub(crate) cells: Vec<Cell>,
 }
@@ -54,6 +55,10 @@ impl TopRows {
 
     /// Takes a row, of which only a better one than the last is ever copied.
     pub(crate) fn take(&mut self, plan: &QueryPlan, row: &Row<'_>) {
+        self.take_as(plan, row, row.key);
+    }
+
+    fn take_as(&mut self, plan: &QueryPlan, row: &Row<'_>, row_key: &[u8]) {
         self.scratch.clear();
         for order in &plan.orders {
             push_ranked(&mut self.scratch, &order.value, row, order.descending);
@@ -64,7 +69,7 @@ impl TopRows {
             return;
         }
         let cells = plan.outputs.iter().map(|output| output.value.cell(row)).collect();
-        self.keep(Ranked { rank: self.scratch.clone(), row_key: row.key.into(), cells });
+        self.keep(Ranked { rank: self.scratch.clone(), row_key: row_key.into(), cells });
     }
 
     fn keep(&mut self, row: Ranked) {
@@ -102,6 +107,8 @@ pub(crate) struct Groups {
 struct GroupRow {
     keys: Vec<Cell>,
     counters: Vec<AggregateState>,
+    /// As [`Ranked::row_key`].
+    row_key: Box<[u8]>,
 }
 
 /// One aggregate on its way.
@@ -128,6 +135,9 @@ impl Groups {
         }
         let mut group = GroupRow::new(grouping.keys.iter().map(|key| key.cell(row)), grouping);
         group.count(grouping, row);
+        if grouping.is_by_entity() {
+            group.row_key = row.key.into();
+        }
         self.groups.insert(self.scratch.as_slice().into(), group);
         self.check()
     }
@@ -164,12 +174,13 @@ impl Groups {
         }
         let mut first = TopRows::new(limit);
         let mut passed = 0;
-        for (rank, group) in self.groups {
+        for (rank, mut group) in self.groups {
+            let row_key = std::mem::take(&mut group.row_key);
             let cells = group.into_cells(grouping);
             let row = Row { live: None, key: &rank, cells: &cells, ..*at };
             if plan.having.as_ref().is_none_or(|having| having.value(&row) == Some(true)) {
                 passed += 1;
-                first.take(plan, &row);
+                first.take_as(plan, &row, &row_key);
             }
         }
         (first, passed)
@@ -179,7 +190,8 @@ impl Groups {
 impl GroupRow {
     fn new(keys: impl Iterator<Item = Cell>, grouping: &Grouping) -> Self {
         let counter = AggregateState { count: 0, sum: 0.0, extreme: Cell::Missing };
-        Self { keys: keys.collect(), counters: vec![counter; grouping.aggregates.len()] }
+        let counters = vec![counter; grouping.aggregates.len()];
+        Self { keys: keys.collect(), counters, row_key: Box::default() }
     }
 
     fn count(&mut self, grouping: &Grouping, row: &Row<'_>) {

@@ -17,7 +17,7 @@ use crate::functions::has_aggregate;
 use crate::limits::{GROUP_KEYS_MAX, ORDERS_MAX, OUTPUTS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::names;
 use crate::text::{self, Clauses, QueryText, SelectedItem};
-use crate::tree::{Any, Truth};
+use crate::tree::{Any, Text, Truth};
 
 /// A query that can be run, many times and by many. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -44,6 +44,20 @@ pub(crate) struct QueryPlan {
 pub(crate) struct Grouping {
     pub(crate) keys: Vec<Any>,
     pub(crate) aggregates: Vec<Aggregate>,
+}
+
+impl Grouping {
+    /// Whether the groups are by the entity's key, so that each of them identifies an entity.
+    pub(crate) fn is_by_entity(&self) -> bool {
+        fn reads_key(text: &Text) -> bool {
+            match text {
+                Text::Key => true,
+                Text::FirstOf(texts) => texts.iter().any(reads_key),
+                Text::Constant(_) | Text::Slot(_) | Text::Cell(_) => false,
+            }
+        }
+        self.keys.iter().any(|key| matches!(key, Any::Text(text) if reads_key(text)))
+    }
 }
 
 /// One aggregate over the rows of a group.

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use actors_facility::Facility;
 use actors_facility::command::{BedBoard, BedEntry, Census, Command, Occupancy, Read, Reply};
-use node_ingest::occupants::Unnamed;
+use node_ingest::occupants::{Unnamed, bed_board};
 use node_ingest::past_census;
 use schema_types::facility::BedStatus;
 use schema_types::ids::EntityId;
@@ -113,10 +113,13 @@ impl facility::Server for FacilityServer {
         mut results: facility::BedsResults,
     ) -> Result<(), capnp::Error> {
         let _call = self.connection.begin_on(&self.access, NEED, || self.facility.clone()).await?;
-        let asked = self.ask(Read::BedBoard, params.get()?.get_deadline_ms()).await?;
-        let Reply::BedBoard(board) = asked else { return Err(Failure::unexpected().into()) };
-        let (gateway, caller) = (&self.connection.service.gateway, &self.access.caller);
-        let unnamed = Unnamed::of(gateway, caller, &board).await.map_err(Failure::from)?;
+        let (service, caller) = (&self.connection.service, &self.access.caller);
+        let work = async {
+            let board = bed_board(&service.gateway, caller, ("rpc", &self.facility)).await;
+            board.map_err(Failure::from)
+        };
+        let deadline_ms = params.get()?.get_deadline_ms();
+        let (board, unnamed) = service.within(deadline_ms, work).await?.into_inner();
         beds((&board, &unnamed), results.get().init_beds(show::count(board.beds.len())));
         Ok(())
     }

@@ -80,6 +80,9 @@ pub struct PatientTrail {
 pub struct ProvenRecord {
     /// The record.
     pub record: AuditRecord,
+    /// The patients whose data was disclosed, if the record is of a list, a query or an export.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub patients: Vec<String>,
     /// Its hash, hexadecimal as all that follows.
     pub leaf_hash: String,
     /// The inclusion path: the sibling hashes up to the root.

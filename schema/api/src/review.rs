@@ -100,7 +100,8 @@ pub struct Touched {
     pub patients: Vec<TouchedPatient>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
-    /// False if there were too many records to read them all.
+    /// False if patients may be missing: there were too many records to read them all, or an
+    /// earlier release did not record whom a list or a query disclosed.
     pub complete: bool,
 }
 

@@ -139,20 +139,25 @@ impl Coercion {
 }
 
 /// The next element with all its encoded bytes.
-fn next_raw<'a>(elements: &mut Elements<'a>) -> Option<(Element<'a>, &'a [u8])> {
+pub(crate) fn next_raw<'a>(elements: &mut Elements<'a>) -> Option<(Element<'a>, &'a [u8])> {
     let before = elements.rest();
     let element = elements.next()?;
     Some((element, before.get(..before.len() - elements.rest().len())?))
 }
 
-struct Writer {
+pub(crate) struct Writer {
     encoding: Encoding,
     /// The character sets of the source, if its texts are converted to UTF-8.
     transcodes: Option<Charsets>,
 }
 
 impl Writer {
-    fn element(&self, written: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8]) {
+    /// A writer that keeps the character set.
+    pub(crate) const fn verbatim(encoding: Encoding) -> Self {
+        Self { encoding, transcodes: None }
+    }
+
+    pub(crate) fn element(&self, written: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8]) {
         let start = written.len();
         let is_explicit = self.encoding.is_explicit && tag != ITEM;
         put(written, (tag, vr), value, Encoding { is_explicit, is_big_endian: false });
@@ -166,7 +171,7 @@ impl Writer {
         }
     }
 
-    fn item(&self, written: &mut Vec<u8>, content: &[u8]) {
+    pub(crate) fn item(&self, written: &mut Vec<u8>, content: &[u8]) {
         self.element(written, (ITEM, VR::UN), content);
     }
 

@@ -13,9 +13,11 @@
 //! | `stored` | what an archive needs to know of a file |
 //! | `study`, `person`, `part` | Patient and ImagingStudy |
 //! | `identity`, `coerce` | headers updated to the current patient record |
+//! | `anonymous` | data sets without identifying attributes, for research |
 //! | `rejection` | rejection notes (IHE IOCM) |
 //! | `worklist`, `performed` | orders as steps of a worklist, and what devices did of them |
 
+mod anonymous;
 mod attributes;
 mod charset;
 mod coerce;
@@ -37,6 +39,7 @@ mod stored;
 mod study;
 mod worklist;
 
+pub use anonymous::file_without_identity;
 pub use attributes::{AttributeValue, Attributes};
 pub use charset::Charsets;
 pub use elements::{Element, Elements, Encoding};

@@ -32,4 +32,5 @@ struct AuditRecord {
   sequence @14 :UInt64;  # of the journal after the command
   events @15 :UInt32;  # that the command caused
   client @16 :Text;  # network address that it came from, for example 192.0.2.7; null: unknown
+  patients @17 :Data;  # whose data was disclosed, see patient_set.rs; null: not recorded
 }

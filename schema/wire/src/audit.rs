@@ -11,6 +11,7 @@ use crate::common::{
     mirrored_enum, put_text, read_digest, read_entity, read_error_code, read_text, write_entity,
 };
 use crate::error::WireError;
+use crate::patient_set::PatientSet;
 
 mirrored_enum!(strict action, read_action, AuditAction, wire::Action, "audit action",
     [Create, Read, Update, Delete, Execute]);
@@ -27,6 +28,27 @@ pub fn encode_record(record: &AuditDraft) -> Vec<u8> {
 /// [`WireError`] when the bytes do not decode.
 pub fn decode_record(bytes: &[u8]) -> Result<AuditDraft, WireError> {
     decode::<wire::audit_record::Owned, _>(bytes, read_record)
+}
+
+/// The canonical stored form of an audit record that lists the patients whose data was disclosed.
+/// Earlier releases read it as a record without the list.
+#[must_use]
+pub fn encode_disclosure(record: &AuditDraft, patients: &PatientSet) -> Vec<u8> {
+    encode::<wire::audit_record::Owned>(|mut builder| {
+        write_record(builder.reborrow(), record);
+        builder.set_patients(patients.as_bytes());
+    })
+}
+
+/// An audit record from its stored form, with its set of patients if it has one.
+///
+/// # Errors
+/// [`WireError`] when the bytes do not decode.
+pub fn decode_disclosure(bytes: &[u8]) -> Result<(AuditDraft, Option<PatientSet>), WireError> {
+    decode::<wire::audit_record::Owned, _>(bytes, |reader| {
+        let patients = reader.has_patients().then(|| reader.get_patients()).transpose()?;
+        Ok((read_record(reader)?, patients.map(PatientSet::from_bytes)))
+    })
 }
 
 fn write_record(mut builder: wire::audit_record::Builder<'_>, record: &AuditDraft) {

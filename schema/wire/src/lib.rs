@@ -22,6 +22,7 @@ pub mod journal;
 pub mod limits;
 pub mod live;
 pub mod patient;
+pub mod patient_set;
 
 #[path = "gen/audit_capnp.rs"]
 mod audit_capnp;

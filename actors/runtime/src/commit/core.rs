@@ -8,8 +8,9 @@ use actors_store::{Mutation, Store};
 use bytes::Bytes;
 use node_env::Clock;
 use schema_types::audit::AuditDraft;
-use schema_types::ids::{EntityId, ShardId};
+use schema_types::ids::{EntityId, EntityKind, ShardId};
 use schema_types::time::Timestamp;
+use schema_wire::patient_set::PatientSet;
 use tokio::sync::oneshot;
 
 use crate::commit::admission::{Admission, Permit, Urgency};
@@ -24,6 +25,7 @@ use crate::config::RuntimeConfig;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_PAUSE_MS, NAME_BYTES_MAX, TOUCHED_MAX};
 use crate::metrics::Metrics;
+use crate::rows::disclosed;
 use crate::rows::moments::Generation;
 
 /// The core of a node.
@@ -128,9 +130,33 @@ impl Core {
         if touched.len() > TOUCHED_MAX {
             return Err(SubmitError::TooLarge { bytes: touched.len() });
         }
-        let mut prepared = prepare(audit)?;
-        prepared.touched = touched.iter().filter(|one| **one != audit.entity).cloned().collect();
-        self.commit_unit(None, Some(prepared), Vec::new()).await
+        check_names(audit)?;
+        // A node of an earlier release forwards sets that may exceed one record.
+        for part in disclosed::parts(touched) {
+            let prepared = self.prepare_disclosure(audit, part)?;
+            self.commit_unit(None, Some(prepared), Vec::new()).await?;
+        }
+        Ok(())
+    }
+
+    fn prepare_disclosure(
+        &self,
+        audit: &AuditDraft,
+        touched: Vec<EntityId>,
+    ) -> Result<PreparedAudit, SubmitError> {
+        let is_listed = |one: &EntityId| {
+            one.kind() == EntityKind::Patient && one.tenant() == audit.entity.tenant()
+        };
+        let (patients, mut indexed): (Vec<_>, Vec<_>) =
+            touched.into_iter().filter(|one| *one != audit.entity).partition(is_listed);
+        let set = PatientSet::of(patients.iter().map(EntityId::key))
+            .map_err(|_| SubmitError::TooLarge { bytes: patients.len() })?;
+        // Earlier releases ignore the set, and do not look for index rows of buckets (UPG-1).
+        let has_buckets = self.barrier.form() >= RecordForm::Fourth;
+        indexed.extend(if has_buckets { disclosed::indexed_under(patients) } else { patients });
+        let record = schema_wire::audit::encode_disclosure(audit, &set);
+        let prepared = PreparedAudit::of_record(audit.entity.clone(), &record)?;
+        Ok(PreparedAudit { touched: indexed, ..prepared })
     }
 
     /// Makes sure that no group commits that relies on a mark, trying until it is so. Without a
@@ -181,12 +207,17 @@ impl Core {
     }
 }
 
-/// Names go into audit records, which have limits of their own (LIM-1).
 fn prepare(audit: &AuditDraft) -> Result<PreparedAudit, SubmitError> {
+    check_names(audit)?;
+    PreparedAudit::new(audit)
+}
+
+/// Names go into audit records, which have limits of their own (LIM-1).
+fn check_names(audit: &AuditDraft) -> Result<(), SubmitError> {
     let names = [audit.source.as_str(), audit.command_id.as_str(), audit.principal.as_str()];
     let others = [audit.purpose.as_str(), audit.operation.as_str()];
     match names.iter().chain(&others).map(|name| name.len()).max() {
         Some(bytes) if bytes > NAME_BYTES_MAX => Err(SubmitError::TooLarge { bytes }),
-        Some(_) | None => PreparedAudit::new(audit),
+        Some(_) | None => Ok(()),
     }
 }

@@ -14,8 +14,9 @@ use actors_store::keys::{self, Family};
 use actors_store::{KeyRange, RangeQuery, Snapshot};
 use bytes::Bytes;
 use schema_types::audit::AuditDraft;
-use schema_types::ids::{EntityId, ShardId};
+use schema_types::ids::{EntityId, EntityKind, ShardId};
 use schema_types::time::{MICROS_PER_SECOND, Timestamp};
+use schema_wire::patient_set::PatientSet;
 
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
@@ -24,7 +25,7 @@ use crate::rows::pages::Pages;
 
 pub use crate::rows::audit_heads::newest_head;
 pub use crate::rows::owners::shards;
-pub use accesses::{count_of_entity, last_of_entity};
+pub use accesses::{EntityRecords, count_of_entity, last_of_entity, of_entity, visit_index};
 
 /// Clocks of nodes and callers may differ by so much, microseconds.
 const CLOCK_DIFFERENCE_MICROS: i64 = 60 * MICROS_PER_SECOND;
@@ -42,6 +43,35 @@ pub struct TrailEntry {
     pub index: u64,
     /// The record.
     pub record: AuditDraft,
+    /// The patients whose data was disclosed, in the tenant of the record's entity. `None` if the
+    /// record is about one entity, or was written by an earlier release.
+    pub patients: Option<PatientSet>,
+}
+
+impl TrailEntry {
+    /// Whether a patient is in the record's set.
+    ///
+    /// # Errors
+    /// [`SubmitError::Damaged`] when the set does not decode.
+    pub fn lists(&self, patient: &EntityId) -> Result<bool, SubmitError> {
+        let is_eligible = patient.kind() == EntityKind::Patient
+            && patient.tenant() == self.record.entity.tenant();
+        let Some(set) = self.patients.as_ref().filter(|_| is_eligible) else { return Ok(false) };
+        set.contains(patient.key()).map_err(|_| damaged("patients of an audit record"))
+    }
+
+    /// Calls `take` with the key of each patient that the record is about: its entity, if that is a
+    /// patient, and those in its set.
+    ///
+    /// # Errors
+    /// [`SubmitError::Damaged`] when the set does not decode.
+    pub fn for_each_patient(&self, mut take: impl FnMut(&str)) -> Result<(), SubmitError> {
+        if self.record.entity.kind() == EntityKind::Patient {
+            take(self.record.entity.key());
+        }
+        let Some(set) = &self.patients else { return Ok(()) };
+        set.for_each(take).map_err(|_| damaged("patients of an audit record"))
+    }
 }
 
 /// A proof that a record is in the log of its shard.
@@ -154,31 +184,6 @@ fn head_of(row: &[u8]) -> &[u8] {
     &row[..row.len() - edge_bytes]
 }
 
-/// The audit records of one entity, oldest first in the log of each shard, at most `limit`.
-///
-/// # Errors
-/// [`SubmitError::Damaged`] when a record that the index names is missing or does not decode.
-pub async fn of_entity(
-    snapshot: &dyn Snapshot,
-    entity: &EntityId,
-    limit: usize,
-) -> Result<Vec<TrailEntry>, SubmitError> {
-    let mut pages = Pages::new(keys::entity_range(Family::AuditByEntity, entity_ref(entity)));
-    let mut entries = Vec::new();
-    while let Some(items) = pages.next(snapshot).await? {
-        for (key, _) in items {
-            if entries.len() >= limit {
-                return Ok(entries);
-            }
-            let (_, shard, index) =
-                keys::parse_audit_by_entity(&key).map_err(|_| damaged("audit index key"))?;
-            let entry = record_at(snapshot, shard, index).await?;
-            entries.push(entry.ok_or_else(|| damaged("missing audit record"))?);
-        }
-    }
-    Ok(entries)
-}
-
 /// Where the newest audit record of an entity is in a shard's log.
 ///
 /// # Errors
@@ -262,7 +267,7 @@ pub async fn page(
     let page = snapshot.range(RangeQuery::forward(range, PAGE_ITEMS_MAX)).await?;
     let entry = |(key, value): &(Bytes, Bytes)| {
         let index = place_of(Family::AuditLeaf, key)?;
-        Ok(TrailEntry { shard, index, record: decoded(value)? })
+        decoded((shard, index), value)
     };
     page.items.iter().map(entry).collect()
 }
@@ -270,7 +275,7 @@ pub async fn page(
 /// A part of the audit trail: of a stretch of time, and of one entity or of all.
 #[derive(Debug, Clone, Copy)]
 pub struct Stretch<'a> {
-    /// Whose records; `None` for everybody's.
+    /// Whose records, without their sets of patients; `None` for everybody's.
     pub entity: Option<&'a EntityId>,
     /// Records of this time and later ones.
     pub from: Timestamp,
@@ -296,7 +301,10 @@ pub async fn visit(
         loop {
             let found = match entity {
                 None => page(snapshot, shard, next..u64::MAX).await?,
-                Some(entity) => page_of_entity(snapshot, entity, (shard, next..u64::MAX)).await?,
+                Some(entity) => {
+                    let records = EntityRecords::of_shard(entity, shard, next..u64::MAX);
+                    records.take(snapshot, PAGE_ITEMS_MAX).await?
+                }
             };
             let Some(last) = found.last() else { break };
             (next, looks) = (last.index + 1, looks + found.len());
@@ -312,22 +320,6 @@ pub async fn visit(
         }
     }
     Ok(true)
-}
-
-async fn page_of_entity(
-    snapshot: &dyn Snapshot,
-    entity: &EntityId,
-    (shard, indices): (u16, Range<u64>),
-) -> Result<Vec<TrailEntry>, SubmitError> {
-    let range = places_of_entity(entity, shard, indices);
-    let page = snapshot.range(RangeQuery::forward(range, PAGE_ITEMS_MAX)).await?;
-    let mut entries = Vec::with_capacity(page.items.len());
-    for (key, _) in page.items {
-        let (shard, index) = place_of_entity(&key)?;
-        let entry = record_at(snapshot, shard, index).await?;
-        entries.push(entry.ok_or_else(|| damaged("missing audit record"))?);
-    }
-    Ok(entries)
 }
 
 /// The index from which on a shard may have records of a time or later. Clocks differ, so that some
@@ -354,9 +346,11 @@ pub async fn first_since(
     Ok(low)
 }
 
-fn decoded(row: &[u8]) -> Result<AuditDraft, SubmitError> {
+fn decoded((shard, index): (u16, u64), row: &[u8]) -> Result<TrailEntry, SubmitError> {
     let row = LeafRow::decode(row).map_err(|error| damaged(&error.to_string()))?;
-    schema_wire::audit::decode_record(&row.record).map_err(|error| damaged(&error.to_string()))
+    let (record, patients) = schema_wire::audit::decode_disclosure(&row.record)
+        .map_err(|error| damaged(&error.to_string()))?;
+    Ok(TrailEntry { shard, index, record, patients })
 }
 
 /// The record at an index.
@@ -371,7 +365,7 @@ pub async fn record_at(
     let Some(value) = snapshot.get(&keys::audit_leaf(shard, index)).await? else {
         return Ok(None);
     };
-    Ok(Some(TrailEntry { shard, index, record: decoded(&value)? }))
+    decoded((shard, index), &value).map(Some)
 }
 
 /// Proves that the record at an index is in the log under the newest signed head.

@@ -16,7 +16,7 @@ use crate::commit::admission::Urgency;
 use crate::entity::command::{Attachments, Outcome, PendingCommand, check_names, traced};
 use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
-use crate::rows::blob;
+use crate::rows::{blob, disclosed};
 
 impl Runtime {
     /// Whether a command of this class would be let in now. For gateways, which look before they
@@ -98,20 +98,27 @@ impl Runtime {
         self.node.record_anywhere(&audit.entity, call, here).await
     }
 
-    /// Commits an audit record by which several entities are found: for what one answer tells of
-    /// many (AUD-1).
+    /// Commits an audit record for an answer about several entities (AUD-1). The record lists the
+    /// patients among them, and is in the trail of each. A large set takes several records with the
+    /// same command id.
     ///
     /// # Errors
-    /// Like [`Runtime::record`]; [`SubmitError::TooLarge`] beyond
-    /// [`TOUCHED_MAX`](crate::limits::TOUCHED_MAX) entities.
+    /// Like [`Runtime::record`], except that some records of a large set may have been committed.
     pub async fn record_touching(
         &self,
         audit: AuditDraft,
         touched: &[EntityId],
     ) -> Result<(), SubmitError> {
-        let call = || remote::encode_record_touching(&audit, touched);
-        let here = || Box::pin(self.node.core.record_touching(&audit, touched)) as _;
-        self.node.record_anywhere(&audit.entity, call, here).await
+        for mut part in disclosed::parts(touched) {
+            if part.is_empty() {
+                // Distinguishes the call from a plain record when it is forwarded.
+                part.push(audit.entity.clone());
+            }
+            let call = || remote::encode_record_touching(&audit, &part);
+            let here = || Box::pin(self.node.core.record_touching(&audit, &part)) as _;
+            self.node.record_anywhere(&audit.entity, call, here).await?;
+        }
+        Ok(())
     }
 
     /// Archives raw bytes under their digest ahead of the command that refers to them, for whom

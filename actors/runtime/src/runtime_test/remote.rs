@@ -141,7 +141,7 @@ async fn a_served_call_leaves_the_same_rows() {
     assert_eq!(all_rows(&here).await, all_rows(&there).await);
 }
 
-fn audit(runtime: &Runtime) -> AuditDraft {
+pub(super) fn audit(runtime: &Runtime) -> AuditDraft {
     AuditDraft {
         at: runtime.now(),
         principal: PrincipalId::new("tester"),

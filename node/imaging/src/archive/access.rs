@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors_patient::{Patient, Withheld};
+use actors_core::purpose::Needless;
 use actors_store::Snapshot;
+use node_ingest::disclosure::{Disclosed, Disclosure, Permit};
 use node_ingest::error::ApiError;
 use node_ingest::gateway::{Caller, Origin};
 use schema_types::audit::{AuditAction, AuditOutcome};
@@ -14,20 +15,32 @@ use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
 use super::Archive;
 use super::filing::{CurrentPatient, FiledStudy};
 
-/// A patient whose images the caller may see, and the labels that hide some of them.
-type Visible = (Arc<CurrentPatient>, Withheld);
+const SOURCE: &str = "dicom";
+
+/// Whether the purpose of use hides who patients are.
+pub(crate) fn hides_identity(caller: &Caller) -> bool {
+    Needless::of(&caller.purpose) == Some(Needless::Identity)
+}
+
+/// A patient whose images the caller may see.
+struct Visible {
+    current: Arc<CurrentPatient>,
+    own: Permit,
+    survivor: Permit,
+}
 
 /// The patients of one request: each is loaded and authorised once.
 pub(super) struct Sight<'a> {
     archive: &'a Archive,
-    caller: &'a Caller,
-    operation: &'static str,
+    disclosure: Disclosure,
     known: BTreeMap<EntityId, Option<Visible>>,
 }
 
 impl<'a> Sight<'a> {
-    pub(super) fn new(archive: &'a Archive, caller: &'a Caller, operation: &'static str) -> Self {
-        Self { archive, caller, operation, known: BTreeMap::new() }
+    pub(super) fn new(archive: &'a Archive, caller: &Caller, operation: &'static str) -> Self {
+        let desk = (archive.gateway.directory("ImagingStudy"), operation);
+        let disclosure = Disclosure::new(&archive.gateway, caller, desk).via(SOURCE);
+        Self { archive, disclosure, known: BTreeMap::new() }
     }
 
     /// The current patient of a study; `None` if the caller may not see the study.
@@ -45,8 +58,8 @@ impl<'a> Sight<'a> {
             self.known.insert(study.patient.clone(), visible);
         }
         let visible = self.known.get(&study.patient).and_then(Option::as_ref);
-        let visible = visible.filter(|(_, withheld)| !withheld.hides(&study.resource_key()));
-        Ok(visible.map(|(current, _)| Arc::clone(current)))
+        let visible = visible.filter(|one| !one.own.withheld().hides(&study.resource_key()));
+        Ok(visible.map(|one| Arc::clone(&one.current)))
     }
 
     /// After a merge both records must allow it, since the images then show the survivor's name.
@@ -55,17 +68,27 @@ impl<'a> Sight<'a> {
         snapshot: &dyn Snapshot,
         patient: &EntityId,
     ) -> Result<Option<Visible>, ApiError> {
-        let (runtime, asking) = (&self.archive.gateway.runtime, self.caller.asking());
+        let Some(own) = self.disclosure.check(snapshot, patient).await? else { return Ok(None) };
         let current = self.archive.current_patient(snapshot, patient).await?;
-        let own = runtime.known_state::<Patient>(snapshot, patient).await?;
-        let survivor = runtime.known_state::<Patient>(snapshot, &current.entity).await?;
-        let records = [(patient, &own.state), (&current.entity, &survivor.state)];
-        if !records.into_iter().all(|one| runtime.may_read::<Patient>(asking, one, self.operation))
-        {
-            return Ok(None);
+        let survivor = if current.entity == *patient {
+            Some(own.clone())
+        } else {
+            self.disclosure.check(snapshot, &current.entity).await?
+        };
+        Ok(survivor.map(|survivor| Visible { current, own, survivor }))
+    }
+
+    /// Notes that a study for which [`Sight::patient`] returned a patient is in the answer.
+    pub(super) fn show(&mut self, study: &FiledStudy) {
+        if let Some(Some(visible)) = self.known.get(&study.patient) {
+            self.disclosure.add(&visible.own);
+            self.disclosure.add(&visible.survivor);
         }
-        let labels = runtime.withheld_labels::<Patient>(asking, (patient, &own.state));
-        Ok(Some((current, Withheld::of(&own.state, &labels))))
+    }
+
+    /// Records the patients of the studies in the answer.
+    pub(super) async fn release<T>(self, answer: T) -> Result<Disclosed<T>, ApiError> {
+        Ok(self.disclosure.release_to_trail(answer).await?)
     }
 }
 
@@ -102,35 +125,9 @@ impl Archive {
         Ok(self.gateway.record_look(caller, draft).await?)
     }
 
-    /// Records one answer that told of several patients.
-    pub(super) async fn audit_all(
-        &self,
-        caller: &Caller,
-        patients: &[EntityId],
-        operation: &'static str,
-    ) -> Result<(), ApiError> {
-        let what = (AuditAction::Read, operation, AuditOutcome::Done);
-        // A study that is open in a viewer is one access, also where two records were merged.
-        if patients.len() == 1 || (caller.view.is_some() && !patients.is_empty()) {
-            for patient in patients {
-                self.audit(caller, patient.clone(), what).await?;
-            }
-            return Ok(());
-        }
-        let place = self.gateway.directory("ImagingStudy");
-        let draft = self.gateway.draft(caller, &self.question(), place, what);
-        for patients in patients.chunks(actors_runtime::limits::TOUCHED_MAX) {
-            self.gateway.runtime.record_touching(draft.clone(), patients).await?;
-        }
-        if patients.is_empty() {
-            self.gateway.runtime.record(draft, Vec::new()).await?;
-        }
-        Ok(())
-    }
-
     pub(super) fn question(&self) -> Origin {
         Origin {
-            source: SourceId::new("dicom"),
+            source: SourceId::new(SOURCE),
             command_id: CommandId::new(self.gateway.fresh_id()),
             content: MessageDigest::default(),
             message: None,

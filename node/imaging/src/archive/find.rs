@@ -1,5 +1,6 @@
 //! Finds persons, studies, series and objects (C-FIND, QIDO-RS), the newest studies first.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use actors_patient::Patient;
@@ -14,7 +15,7 @@ use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 
-use super::access::Sight;
+use super::access::{Sight, hides_identity};
 use super::filing::{IMAGING_STUDY, study_uid};
 use super::summary::StudySummary;
 use super::{Archive, summarize};
@@ -101,7 +102,7 @@ impl Archive {
         let studies = self.candidates(&*snapshot, query).await?;
         let mut sight = Sight::new(self, caller, OPERATION);
         let mut gathering = Gathering { page, passed: 0, found: Found::default() };
-        let (mut patients, mut survivors) = (BTreeSet::new(), BTreeSet::new());
+        let (mut survivors, is_anonymous) = (BTreeSet::new(), hides_identity(caller));
         let (tenant, mut persons) = (&self.gateway.tenant, BTreeSet::new());
         for (number, uid) in studies.iter().enumerate() {
             if gathering.is_full() {
@@ -128,8 +129,12 @@ impl Archive {
             let current = sight.patient(&*snapshot, &study).await?;
             let Some(current) = current.filter(|_| !study.is_retracted) else { continue };
             let (stored, issuer) = (&study.record.attributes, &study.record.issuer);
+            let key = is_anonymous.then_some(current.record.key.as_str());
             let attributes = current.record.present(stored, issuer, &query.keys);
-            if !query.matches(Level::Patient, &attributes) {
+            // What is hidden is removed before matching: a match would reveal it.
+            let attributes = visible(&attributes, key).into_owned();
+            let is_study = key.is_none() || query.matches(Level::Study, &attributes);
+            if !is_study || !query.matches(Level::Patient, &attributes) {
                 continue;
             }
             let is_shown = match query.level {
@@ -141,17 +146,15 @@ impl Archive {
                 Level::Study => gathering.add(|| attributes),
                 Level::Series | Level::Instance => {
                     let study = (uid.as_str(), &attributes, summary.as_ref());
-                    self.within(&*snapshot, study, (query, &mut gathering)).await?
+                    self.within(&*snapshot, study, (query, key, &mut gathering)).await?
                 }
             };
             if is_shown {
-                patients.extend([study.patient, current.entity.clone()]);
+                sight.show(&study);
                 survivors.insert(current.entity.clone());
             }
         }
-        let patients: Vec<EntityId> = patients.into_iter().collect();
-        self.audit_all(caller, &patients, OPERATION).await?;
-        Ok((gathering.found, survivors))
+        Ok(sight.release((gathering.found, survivors)).await?.into_inner())
     }
 
     /// Series or objects of a study; whether any is shown.
@@ -159,7 +162,7 @@ impl Archive {
         &self,
         snapshot: &dyn Snapshot,
         (uid, study, summary): (&str, &Attributes, Option<&StudySummary>),
-        (query, gathering): (&Query, &mut Gathering),
+        (query, key, gathering): (&Query, Option<&str>, &mut Gathering),
     ) -> Result<bool, ApiError> {
         let (tenant, mut is_any) = (&self.gateway.tenant, false);
         let wanted = query.values(tags::SERIES_INSTANCE_UID);
@@ -169,7 +172,8 @@ impl Archive {
         };
         for row in index::series(snapshot, tenant, (uid, one)).await? {
             let counted = summary.and_then(|summary| summary.series.get(&row.uid));
-            let attributes = counted.unwrap_or(&row.record.attributes);
+            let attributes = visible(counted.unwrap_or(&row.record.attributes), key);
+            let attributes: &Attributes = &attributes;
             let is_empty = attributes.first(tags::NUMBER_OF_SERIES_RELATED_INSTANCES) == "0";
             if is_empty || !query.matches(Level::Series, attributes) {
                 continue;
@@ -187,9 +191,10 @@ impl Archive {
             let one = if let [one] = &wanted[..] { Some(*one) } else { None };
             let instances = index::instances(snapshot, tenant, (uid, Some(&row.uid), one)).await?;
             for instance in instances.into_iter().map(|row| row.record) {
-                if query.matches(Level::Instance, &instance.attributes) {
+                let own = visible(&instance.attributes, key);
+                if query.matches(Level::Instance, &own) {
                     is_any |= gathering.add(|| {
-                        let mut all = instance.attributes.clone();
+                        let mut all = own.into_owned();
                         all.set(tags::AVAILABLE_TRANSFER_SYNTAX_UID, instance.syntax.as_str());
                         with_study(all)
                     });
@@ -277,6 +282,11 @@ impl Archive {
         }
         Ok(())
     }
+}
+
+/// Attributes as the caller may see them: without identity if there is a `key` to replace it.
+fn visible<'a>(attributes: &'a Attributes, key: Option<&str>) -> Cow<'a, Attributes> {
+    key.map_or(Cow::Borrowed(attributes), |key| Cow::Owned(attributes.without_identity(key)))
 }
 
 fn within_limit(studies: Vec<String>) -> Result<Vec<String>, ApiError> {

@@ -1,6 +1,5 @@
 //! Returns instances, and verifies their files.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use schema_dicom::{Attributes, Coercion, DicomFile, Level, attribute_level};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 
-use super::access::Sight;
+use super::access::{Sight, hides_identity};
 use super::{Archive, ImageBytes, Instance, failed, too_many};
 use crate::index::{self, InstanceRecord};
 use crate::limits::{
@@ -53,7 +52,8 @@ impl Archive {
         self.check(caller, (AuditAction::Read, OPERATION)).await?;
         let mut snapshot = self.gateway.runtime.snapshot().await?;
         let (tenant, mut found) = (&self.gateway.tenant, Vec::new());
-        let (mut sight, mut patients) = (Sight::new(self, caller, OPERATION), BTreeSet::new());
+        let (mut sight, is_anonymous) =
+            (Sight::new(self, caller, OPERATION), hides_identity(caller));
         for (number, selection) in selections.iter().enumerate() {
             if (number + 1) % READS_PER_SNAPSHOT_MAX == 0 {
                 snapshot = self.gateway.runtime.snapshot().await?;
@@ -67,15 +67,14 @@ impl Archive {
             let Some(study) = study.filter(|study| !study.is_retracted) else { continue };
             let Some(current) = sight.patient(&*snapshot, &study).await? else { continue };
             let rows = index::instances(&*snapshot, tenant, selection.uids()).await?;
-            found.extend(rows.into_iter().map(|row| Instance::new(&study, &current, row)));
-            patients.extend([study.patient, current.entity.clone()]);
+            let instance = |row| Instance::new(&study, (&current, is_anonymous), row);
+            found.extend(rows.into_iter().map(instance));
+            sight.show(&study);
             if found.len() > 2 * STUDY_INSTANCES_MAX {
                 return Err(too_many(2 * STUDY_INSTANCES_MAX, "instances in one request"));
             }
         }
-        let patients: Vec<_> = patients.into_iter().collect();
-        self.audit_all(caller, &patients, OPERATION).await?;
-        Ok(found)
+        Ok(sight.release(found).await?.into_inner())
     }
 
     /// Where an instance is available. A sender may have used its UID in several studies.
@@ -139,8 +138,7 @@ impl Archive {
     /// As [`Archive::read`]; also when an outdated header cannot be rewritten.
     pub async fn retrieve(&self, instance: &Instance) -> Result<ImageBytes, ApiError> {
         let bytes = self.read(instance).await?.into_exposed();
-        let is_heavy = bytes.len() > SEALED_IN_PLACE_BYTES_MAX
-            || instance.syntax == schema_dicom::syntaxes::DEFLATED;
+        let is_heavy = instance.is_heavy();
         let (instance, now) = (instance.clone(), self.coercion_time());
         let rewrite = move || {
             let file = DicomFile::open(&bytes).ok()?;
@@ -158,7 +156,7 @@ impl Archive {
         now.unwrap_or_default().format("%Y%m%d%H%M%S+0000").to_string()
     }
 
-    /// The file of an object, as it was sent.
+    /// The file of an object as it was sent, without the identity if the purpose of use hides it.
     ///
     /// # Errors
     /// When its bytes are missing, damaged, or cannot be read now.
@@ -175,8 +173,25 @@ impl Archive {
         instance: &Instance,
         range: Range<u64>,
     ) -> Result<ImageBytes, ApiError> {
-        let bytes = self.open(&instance.record, range).await.map_err(|error| failed(&error))?;
-        Ok(ImageBytes::new(bytes))
+        // All content leaves the archive here, so no service can forget to remove the identity.
+        let stored = if instance.is_anonymous { 0..instance.length } else { range.clone() };
+        let bytes = self.open(&instance.record, stored).await.map_err(|error| failed(&error))?;
+        if !instance.is_anonymous {
+            return Ok(ImageBytes::new(bytes));
+        }
+        let key = instance.current.record.key.clone();
+        let rewrite = move || schema_dicom::file_without_identity(&bytes, &key);
+        let file = self.compute(instance.is_heavy(), rewrite).await?.ok_or_else(|| {
+            let reason = "the identity of the patient cannot be removed from the instance";
+            ApiError::new(ErrorCode::DicomUnreadable, reason)
+        })?;
+        // The rewritten file has another length: the end of the stored one stands for its end.
+        let offset = |at: u64| match usize::try_from(at) {
+            Ok(offset) if at < instance.length => offset.min(file.len()),
+            Ok(_) | Err(_) => file.len(),
+        };
+        let range = offset(range.start)..offset(range.end);
+        Ok(ImageBytes::new(Bytes::from(file).slice(range)))
     }
 
     pub(crate) async fn open(
@@ -209,7 +224,7 @@ impl Archive {
 impl Instance {
     fn new(
         study: &super::FiledStudy,
-        current: &Arc<super::filing::CurrentPatient>,
+        (current, is_anonymous): (&Arc<super::filing::CurrentPatient>, bool),
         index::InstanceRow { at, record, .. }: index::InstanceRow,
     ) -> Self {
         Self {
@@ -221,15 +236,29 @@ impl Instance {
             length: record.length,
             data_set_at: record.data_set_at,
             patient: study.patient.clone(),
-            attributes: record.attributes.clone(),
+            attributes: if is_anonymous {
+                record.attributes.without_identity(&current.record.key)
+            } else {
+                record.attributes.clone()
+            },
             record,
             issuer: study.record.issuer.clone(),
             current: Arc::clone(current),
+            is_anonymous,
         }
+    }
+
+    /// Whether rewriting the file takes too long to do it on the caller's thread.
+    fn is_heavy(&self) -> bool {
+        self.length > SEALED_IN_PLACE_BYTES_MAX as u64
+            || self.syntax == schema_dicom::syntaxes::DEFLATED
     }
 
     /// The changes that the header of this instance's file needs; `None` if it is up to date.
     pub(crate) fn coercion(&self, file: &DicomFile<'_>) -> Option<Coercion> {
+        if self.is_anonymous {
+            return None;
+        }
         let is_of_patient = |tag| attribute_level(tag) == Some(Level::Patient);
         let header = Attributes::read(file.elements(), is_of_patient);
         self.current.record.coercion(&header, &self.issuer)

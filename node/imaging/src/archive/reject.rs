@@ -125,8 +125,9 @@ impl Archive {
         let mut sight = Sight::new(self, caller, OPERATION);
         sight.patient(&*snapshot, &study).await?.ok_or_else(not_found)?;
         let rejected = self.rejected_within(&*snapshot, selection).await?;
-        self.audit_all(caller, &[study.patient], OPERATION).await?;
-        Ok(rejected.into_iter().map(|(_, one)| one).collect())
+        sight.show(&study);
+        let rejected: Vec<_> = rejected.into_iter().map(|(_, one)| one).collect();
+        Ok(sight.release(rejected).await?.into_inner())
     }
 
     async fn rejected_within(

@@ -16,6 +16,7 @@ use super::association::{Context, Message};
 use super::find::{identifier, wanted};
 use super::status;
 use super::wire::Broken;
+use crate::archive::access::hides_identity;
 use crate::limits::WORKLIST_ORDERS_MAX;
 
 /// Orders that are to be done.
@@ -131,7 +132,9 @@ async fn ordered(
         let east_seconds = &|local| zone.east_seconds_at(local);
         let appointment = planned.get(name.as_str()).copied();
         let ordered = Ordered { order, patient, appointment, east_seconds };
-        is_open.then(|| worklist_step(&ordered)).flatten()
+        let step = is_open.then(|| worklist_step(&ordered)).flatten()?;
+        let key = patient["id"].as_str().unwrap_or_default();
+        Some(if hides_identity(caller) { step.without_identity(key) } else { step })
     });
     Ok(steps.collect())
 }

@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::Web;
 use super::answer::Answer;
 use super::limits::{OPEN_FILE_MS_MAX, OPEN_FILES_BYTES_MAX};
-use crate::archive::{ImageBytes, Instance};
+use crate::archive::{ContentKey, ImageBytes, Instance};
 
 /// The bytes of a file, shared by all who look into it.
 pub(super) type SharedFile = Arc<ImageBytes>;
 
 struct OpenFile {
-    digest: [u8; 32],
+    key: ContentKey,
     bytes: SharedFile,
     since_ms: u64,
 }
@@ -25,21 +25,21 @@ impl Web {
     /// The file of an object that the caller may read.
     pub(super) async fn file(&self, instance: &Instance) -> Answer<SharedFile> {
         let now_ms = self.archive.gateway().runtime.monotonic_micros() / 1_000;
-        let digest = instance.digest();
-        if let Some(bytes) = self.files.get(&digest, now_ms) {
+        let key = instance.content_key();
+        if let Some(bytes) = self.files.get(&key, now_ms) {
             return Ok(bytes);
         }
         let bytes = Arc::new(self.archive.read(instance).await?);
-        self.files.keep(OpenFile { digest, bytes: Arc::clone(&bytes), since_ms: now_ms });
+        self.files.keep(OpenFile { key, bytes: Arc::clone(&bytes), since_ms: now_ms });
         Ok(bytes)
     }
 }
 
 impl OpenFiles {
-    fn get(&self, digest: &[u8; 32], now_ms: u64) -> Option<SharedFile> {
+    fn get(&self, key: &ContentKey, now_ms: u64) -> Option<SharedFile> {
         let mut files = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         files.retain(|file| now_ms.saturating_sub(file.since_ms) < OPEN_FILE_MS_MAX);
-        let found = files.iter().find(|file| file.digest == *digest)?;
+        let found = files.iter().find(|file| file.key == *key)?;
         Some(Arc::clone(&found.bytes))
     }
 

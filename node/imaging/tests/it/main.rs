@@ -11,6 +11,7 @@ mod durability;
 mod identity;
 mod pixels;
 mod rejections;
+mod research;
 mod scu;
 mod services;
 mod steps;

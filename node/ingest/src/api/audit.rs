@@ -16,6 +16,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
 use super::access::{admit, open_page, seal_page};
+use super::disclosures::Suspensions;
 use super::lookup;
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish};
@@ -92,7 +93,12 @@ async fn record(
     // Whoever had the shard signed, which may be another node than this one.
     let key = keys.iter().find(|key| KeyId::of(key) == head.key_id);
     let key = key.ok_or_else(|| unknown_signer(app, shard))?;
+    let mut patients = Vec::new();
+    if proof.entry.patients.is_some() {
+        proof.entry.for_each_patient(|key| patients.push(key.to_owned()))?;
+    }
     Ok(ProvenRecord {
+        patients,
         record: shown(&proof.entry),
         leaf_hash: hex::encode(proof.leaf_hash),
         path: proof.path.iter().map(hex::encode).collect(),
@@ -176,8 +182,12 @@ async fn of_patient(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Patie
         Some(first) => Some(seal_page(app, asked, &place((first.shard, first.index))).await?),
         None => None,
     };
-    let (patient, records) = (patient.key().to_owned(), shown_here.iter().map(shown).collect());
-    Ok(PatientTrail { patient, records, total, next })
+    let is_own = app.gateway.is_own_record(&asked.caller, (&patient, "audit-trail")).await?;
+    let suspensions = if is_own { Some(Suspensions::of(app, &patient).await?) } else { None };
+    let is_shown =
+        |entry: &&TrailEntry| suspensions.as_ref().is_none_or(|all| !all.hide(&entry.record));
+    let records = shown_here.iter().filter(is_shown).map(shown).collect();
+    Ok(PatientTrail { patient: patient.key().to_owned(), records, total, next })
 }
 
 /// The place of a record as a token holds it.
@@ -192,14 +202,20 @@ pub(super) fn at(place: &[u8]) -> Result<(u16, u64), ApiError> {
     Ok((u16::from_be_bytes(*shard), u64::from_be_bytes(index)))
 }
 
-/// A patient whose trail somebody of the audit desk looks at; the look is on record there.
+/// A patient whose trail an auditor or the patient reads; the read is recorded in that trail.
 pub(super) async fn looked_at(
     app: &App,
     asked: &RequestHead,
     id: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
-    let patient = match lookup::patient_at(app, asked, id, ("audit", operation)).await {
+    let own = app.gateway.patient(id);
+    let found = if app.gateway.is_own_record(&asked.caller, (&own, operation)).await? {
+        Ok(own)
+    } else {
+        lookup::patient_at(app, asked, id, ("audit", operation)).await
+    };
+    let patient = match found {
         Ok(patient) => patient,
         // Attempts on somebody unknown are on record too.
         Err(error) if error.code == ErrorCode::PatientUnknown => app.gateway.patient(id),

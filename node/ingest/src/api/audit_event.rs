@@ -1,5 +1,6 @@
 //! `GET /api/v1/audit/export?format=fhir`: audit records as FHIR AuditEvents, shard after shard.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actors_runtime::trail;
@@ -43,7 +44,8 @@ async fn export(app: &App, asked: &RequestHead) -> Result<Value, ApiError> {
         {
             if entry.record.entity.tenant() == &gateway.tenant {
                 let url = format!("urn:medulla:audit:{shard}.{index}");
-                let resource = balp::event(&entry, &app.status.node);
+                let resource =
+                    balp::event_with_patients(&entry, &app.status.node, &BTreeSet::new())?;
                 entries.push(json!({ "fullUrl": url, "resource": resource }));
             }
             index += 1;

@@ -2,6 +2,9 @@
 //! The profiles cover successful accesses only; everything else is a plain AuditEvent. The network
 //! address of a client is not recorded: the name of its source is used instead.
 
+use std::collections::BTreeSet;
+
+use actors_runtime::SubmitError;
 use actors_runtime::trail::TrailEntry;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,6 +14,7 @@ use schema_types::ids::EntityKind;
 use serde_json::{Value, json};
 
 use super::audit::outcome;
+use crate::http::limits::EVENT_PATIENTS_MAX;
 
 const PROFILES: &str = "https://profiles.ihe.net/ITI/BALP/StructureDefinition/IHE.BasicAudit";
 const PURPOSES: &str = "http://terminology.hl7.org/CodeSystem/v3-ActReason";
@@ -88,7 +92,47 @@ fn name_of(record: &AuditDraft) -> &str {
     record.operation.split(" {").next().unwrap_or_default()
 }
 
-/// The event; `node` is who recorded it.
+/// The event with the patients that the record lists: those in `asked`, and the first
+/// [`EVENT_PATIENTS_MAX`] others. A `detail` gives the number of all and of those omitted.
+pub(crate) fn event_with_patients(
+    entry: &TrailEntry,
+    node: &str,
+    asked: &BTreeSet<String>,
+) -> Result<Value, SubmitError> {
+    let mut event = event(entry, node);
+    let (mut named, mut count) = (Vec::new(), 0_usize);
+    entry.for_each_patient(|key| {
+        if entry.record.entity.kind() == EntityKind::Patient && key == entry.record.entity.key() {
+            return;
+        }
+        count += 1;
+        if count <= EVENT_PATIENTS_MAX || asked.contains(key) {
+            named.push(patient_entity(key));
+        }
+    })?;
+    if let Some(entities) = event["entity"].as_array_mut().filter(|_| count > 0) {
+        let details = [("patients", count), ("patients-omitted", count - named.len())];
+        let details =
+            details.map(|(kind, n)| json!({ "type": kind, "valueString": n.to_string() }));
+        if let Some(subject) = entities.first_mut() {
+            subject["detail"] = json!(details);
+        }
+        entities.extend(named);
+    }
+    Ok(event)
+}
+
+fn patient_entity(key: &str) -> Value {
+    let system = format!("urn:medulla:{}", EntityKind::Patient.name());
+    json!({
+        "what": { "reference": format!("Patient/{key}"), "type": "Patient",
+                  "identifier": { "system": system, "value": key } },
+        "type": { "system": ENTITY_TYPES, "code": "1" },
+        "role": { "system": OBJECT_ROLES, "code": "1" },
+    })
+}
+
+/// The event, without the patients that the record lists; `node` is who recorded it.
 pub(super) fn event(entry: &TrailEntry, node: &str) -> Value {
     let record = &entry.record;
     let pattern = Pattern::of(record);
@@ -142,6 +186,8 @@ fn agents(record: &AuditDraft, pattern: Pattern, node: &str) -> Value {
     let mut user = json!({
         "type": coded(PARTICIPATIONS, part),
         "who": { "identifier": { "system": "urn:medulla:principal", "value": principal } },
+        "altId": principal,
+        "name": principal,
         "requestor": true,
     });
     if !record.purpose.is_empty() {
@@ -174,12 +220,7 @@ fn entities(record: &AuditDraft, pattern: Pattern) -> Vec<Value> {
     let typed = |code: &str| json!({ "system": ENTITY_TYPES, "code": code });
     let role = |code: &str| json!({ "system": OBJECT_ROLES, "code": code });
     let subject = match kind {
-        EntityKind::Patient => json!({
-            "what": { "reference": format!("Patient/{key}"), "type": "Patient",
-                      "identifier": identifier },
-            "type": typed("1"),
-            "role": role("1"),
-        }),
+        EntityKind::Patient => patient_entity(key),
         EntityKind::Device | EntityKind::Facility => json!({
             "what": { "identifier": identifier },
             "type": typed("4"),
@@ -231,7 +272,7 @@ mod tests {
             events: 0,
             client: Some([192, 0, 2, 7].into()),
         };
-        event(&TrailEntry { shard: 3, index: 7, record }, "node-1")
+        event(&TrailEntry { shard: 3, index: 7, record, patients: None }, "node-1")
     }
 
     /// How many elements of a list have a type.

@@ -127,6 +127,8 @@ fn what(operation: &str) -> String {
         "timeline" => "the history of the record".to_owned(),
         "explain" => "scores and what they were made of".to_owned(),
         "alerts" => "open alerts".to_owned(),
+        "list-patients" => "your number in a list of patients".to_owned(),
+        "facility-bed-board" => "the bed that you occupy".to_owned(),
         "query" => "values in a list of patients".to_owned(),
         "fhir-read" | "fhir-vread" | "fhir-search" if !rest.is_empty() => rest.to_owned(),
         "hl7-send" if rest.starts_with("ADT") => "who you are and where you stay".to_owned(),
@@ -175,6 +177,35 @@ async fn disclosures(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api:
         next,
         complete: !is_cut,
     })
+}
+
+/// The recipients of whom a patient is not told at present (45 CFR 164.528(a)(2)).
+pub(crate) struct Suspensions(BTreeSet<String>);
+
+impl Suspensions {
+    /// Reads them from the trails of a patient's records.
+    pub(crate) async fn of(app: &App, patient: &EntityId) -> Result<Self, ApiError> {
+        let now = app.gateway.runtime.now();
+        let (rows, suspended) = (BTreeMap::new(), BTreeMap::new());
+        let mut found = DisclosureAccounting { from: now, to: now, rows, suspended, is_cut: false };
+        let snapshot = app.gateway.runtime.snapshot().await?;
+        let from = now.plus_micros(-DAYS * MICROS_PER_DAY);
+        for record in joined(app, patient).await? {
+            let stretch = Stretch { entity: Some(&record), from, to: Timestamp::MAX };
+            let take = |entry: TrailEntry| found.take(&entry);
+            if !trail::visit(&*snapshot, stretch, REPORT_RECORDS_MAX, take).await? {
+                return Err(crate::fhir::search::too_many());
+            }
+        }
+        let in_force = found.suspended.into_iter().filter(|(_, until)| now < *until);
+        Ok(Self(in_force.map(|(recipient, _)| recipient).collect()))
+    }
+
+    /// Whether an audit record is kept from the patient. Notes are shown by the accounting only.
+    pub(crate) fn hide(&self, record: &AuditDraft) -> bool {
+        [DISCLOSED, SUSPENDED].iter().any(|note| record.operation.starts_with(note))
+            || self.0.contains(record.principal.as_str())
+    }
 }
 
 /// The record and those that were retired into it: they are one patient.

@@ -23,7 +23,7 @@ use crate::http::request::RequestHead;
 use crate::http::request::time_parameter;
 use crate::json::instant;
 use crate::limits::PAGE_ITEMS_MAX;
-use crate::occupants::Unnamed;
+use crate::occupants::{Unnamed, bed_board};
 use crate::past_census;
 
 /// `GET /api/v1/facilities`.
@@ -122,10 +122,10 @@ pub(crate) async fn get_beds(
 
 async fn beds(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::BedBoard> {
     asked.only(&[])?;
-    let Reply::BedBoard(board) = ask(app, asked, id, Read::BedBoard).await? else {
-        return unexpected();
-    };
-    let unnamed = Unnamed::of(&app.gateway, &asked.caller, &board).await?;
+    let facility = app.gateway.facility(id);
+    check_purpose(app, asked, facility.clone(), "facility").await?;
+    let board = bed_board(&app.gateway, &asked.caller, ("api", &facility)).await?;
+    let (board, unnamed) = board.into_inner();
     Ok(shown_board(id, &board, &unnamed))
 }
 

@@ -17,6 +17,7 @@ use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 use crate::json::instant;
+use crate::occupants::board_for_counts;
 
 /// Hours that are shown as they were.
 const HOURS_SHOWN: usize = 24;
@@ -40,9 +41,8 @@ async fn expected(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Forecas
     let Reply::CensusSeries(census) = ask(app, asked, id, read).await? else {
         return unexpected();
     };
-    let Reply::BedBoard(board) = ask(app, asked, id, Read::BedBoard).await? else {
-        return unexpected();
-    };
+    let facility = app.gateway.facility(id);
+    let board = board_for_counts(&app.gateway, &asked.caller, &facility).await?;
     let beds = board.beds.iter().filter(|(key, entry)| {
         let is_closed = entry.occupancy == Occupancy::Free(BedStatus::Closed);
         !is_closed && ward.is_none_or(|ward| key.ward == ward)

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use actors_core::ERASE;
 use actors_patient::Patient;
 use actors_patient::command::{Command, ObservationReport};
-use actors_runtime::{SubmitError, entity_ref, query, trail};
+use actors_runtime::{SubmitError, entity_ref, load, query, trail};
 use actors_store::keys::{self, KEYS_UNSAVED};
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
+use futures::FutureExt as _;
 use schema_api::patient::{Erased, Merged, OxygenScale, PatientList};
 use schema_types::Decimal;
 use schema_types::clinical::{Code, Observation, ObservationStatus, ObservationValue, Provenance};
@@ -18,11 +19,17 @@ use schema_types::ids::{EntityKind, MessageDigest, ObservationId};
 use schema_types::measure::{MEDULLA_SYSTEM, Measure};
 use schema_types::quantity::Quantity;
 
-use super::access::{WriteBody, admit, audit_refusal, command, next_page, open_page, posted};
+use super::access::{
+    WriteBody, audit_refusal, check_purpose, command, next_page, open_page, posted,
+};
 use super::lookup;
+use crate::disclosure::Disclosure;
+use crate::erasure::Copies;
 use crate::error::ApiError;
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::http::answer::{ApiResult, finish, finish_write};
 use crate::http::app::App;
+use crate::http::limits::LIST_LOOKED_AT_MAX;
 use crate::http::request::RequestHead;
 use crate::limits::PAGE_ITEMS_MAX;
 
@@ -34,14 +41,30 @@ pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) ->
 async fn list(app: &App, asked: &RequestHead) -> ApiResult<PatientList> {
     asked.only(&["after", "limit"])?;
     let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let after = open_page(app, asked).await?.map(Bytes::from);
+    let mut after = open_page(app, asked).await?.map(Bytes::from);
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("patients"), "list-patients").await?;
-    let snapshot = gateway.runtime.snapshot().await?;
-    let kind = EntityKind::Patient;
-    let page = query::known(&*snapshot, &gateway.tenant, kind, after, limit).await?;
-    let patients = page.entities.iter().map(|patient| patient.key().to_owned()).collect();
-    Ok(PatientList { patients, next: next_page(app, asked, page.next).await? })
+    let desk = (gateway.facility("patients"), "list-patients");
+    check_purpose(app, asked, desk.0.clone(), desk.1).await?;
+    let mut disclosure = Disclosure::new(gateway, &asked.caller, desk);
+    let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
+    let (mut patients, mut looked_at) = (Vec::new(), 0);
+    loop {
+        let (tenant, wanted) = (&gateway.tenant, limit.saturating_sub(patients.len()));
+        let page = query::known(&snapshot, tenant, EntityKind::Patient, after, wanted).await?;
+        for patient in &page.entities {
+            let state = Box::pin(load::load::<Patient>(&snapshot, patient)).await?.state;
+            if let Some(permit) = disclosure.check_state(patient, &state) {
+                disclosure.add(&permit);
+                patients.push(patient.key().to_owned());
+            }
+        }
+        (after, looked_at) = (page.next, looked_at + page.entities.len());
+        if after.is_none() || patients.len() >= limit || looked_at >= LIST_LOOKED_AT_MAX {
+            break;
+        }
+    }
+    let list = PatientList { patients, next: next_page(app, asked, after).await? };
+    Ok(disclosure.release(list).await?.into_inner())
 }
 
 /// `POST /api/v1/patients/{id}/merge`.
@@ -125,7 +148,16 @@ async fn erase(
     let gateway = &app.gateway;
     Box::pin(crate::foreign::images_follow_patient(gateway, &patient)).await?;
     let wanted = (patient.clone(), Command::Erase);
-    let answered = command::<Patient>(gateway, asked, &posted, wanted.0, wanted.1).await?;
+    let copies = Copies::find(gateway, &asked.caller, &patient).boxed().await?;
+    let answered = match command::<Patient>(gateway, asked, &posted, wanted.0, wanted.1).await {
+        Ok(answered) => answered,
+        // If the outcome is unknown, the list of copies stays for the next start.
+        Err(error) if error.status >= 500 => return Err(error),
+        Err(error) => {
+            copies.discard().await?;
+            return Err(error);
+        }
+    };
     let snapshot = gateway.runtime.snapshot().await?;
     let shard = gateway.runtime.shard_at(patient.hash()).map(|shard| shard.0);
     let index = match shard {
@@ -134,11 +166,21 @@ async fn erase(
     };
     let key = snapshot.get(&keys::data_key(entity_ref(&patient))).await;
     let key = key.map_err(SubmitError::from)?;
-    let answer = Erased {
+    drop(snapshot);
+    let unreached = match answered.is_repeat {
+        true => copies.repeated().boxed().await?,
+        false => copies.remove().boxed().await,
+    };
+    app.later.withdraw_erased(gateway).boxed().await?;
+    let mut answer = Erased {
         key_destroyed: key.is_some_and(|says| says != KEYS_UNSAVED),
         audit_shard: shard,
         audit_index: index,
+        unreached,
     };
+    for copy in &app.status.derived_copies {
+        answer.unreached.extend(copy.erase(&patient).await);
+    }
     Ok((answer, answered.is_repeat))
 }
 

@@ -267,7 +267,7 @@ mod tests {
                 events: 0,
                 client: None,
             };
-            TrailEntry { shard: u16::from(few(2) == 1), index, record }
+            TrailEntry { shard: u16::from(few(2) == 1), index, record, patients: None }
         };
         (0..count).map(entry).collect()
     }

@@ -1,6 +1,5 @@
 //! What somebody has to look at: emergencies that were claimed, people who saw many patients, their
-//! colleagues or those under special care, or who looked at night; and whose data a principal
-//! touched, for the day on which that has to be told (45 CFR 164.404).
+//! colleagues or those under special care, or who looked at night.
 //!
 //! Everything is found in the audit log itself, and a review is one more record there.
 
@@ -16,7 +15,7 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use schema_api::Time;
-use schema_api::review::{Review, ReviewFinding, Reviewed, Touched, TouchedPatient};
+use schema_api::review::{Review, ReviewFinding, Reviewed};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_SECOND, Timestamp};
@@ -60,7 +59,7 @@ impl TrailExcerpt {
         let stretch = Stretch { entity: None, from, to };
         let is_whole = trail::visit(snapshot, stretch, REVIEW_RECORDS_MAX, |entry| {
             if *entry.record.entity.tenant() == app.gateway.tenant {
-                entries.push(entry);
+                entries.push(TrailEntry { patients: None, ..entry });
             }
         });
         let is_cut = !is_whole.await?;
@@ -286,44 +285,4 @@ async fn reviewed(
     let operation = format!("{REVIEWED}{shard}.{index} {finding}");
     audit_as(app, asked, desk, (AuditAction::Execute, &operation)).await?;
     Ok(Reviewed { id: id.to_owned(), finding })
-}
-
-/// `GET /api/v1/audit/principals/{name}?from=&to=`: whose data somebody touched.
-pub(crate) async fn get_principal(
-    State(app): State<Arc<App>>,
-    Path(name): Path<String>,
-    asked: RequestHead,
-) -> Response {
-    finish(Box::pin(touched(&app, &asked, &name)).await)
-}
-
-async fn touched(app: &App, asked: &RequestHead, name: &str) -> ApiResult<Touched> {
-    asked.only(&["from", "to", "after", "limit"])?;
-    let from = time_parameter(asked, "from")?.unwrap_or(Timestamp::MIN);
-    let to = time_parameter(asked, "to")?.unwrap_or(Timestamp::MAX);
-    admit(app, asked, app.gateway.facility("audit"), "audit-principal").await?;
-    let snapshot = app.gateway.runtime.snapshot().await?;
-    let records = TrailExcerpt::between(app, &*snapshot, (from, to)).await?;
-    let mut patients: BTreeMap<&str, (u64, Timestamp, Timestamp)> = BTreeMap::new();
-    for entry in &records.entries {
-        let record = &entry.record;
-        let is_theirs = record.principal.as_str() == name
-            && record.entity.kind() == EntityKind::Patient
-            && record.outcome == AuditOutcome::Done;
-        if is_theirs {
-            let known = patients.entry(record.entity.key());
-            let (times, first, last) = known.or_insert((0, record.at, record.at));
-            (*times, *first, *last) = (*times + 1, record.at.min(*first), record.at.max(*last));
-        }
-    }
-    let shown = patients.iter().map(|(patient, (times, first, last))| TouchedPatient {
-        patient: (*patient).to_owned(),
-        times: *times,
-        first: instant(*first),
-        last: instant(*last),
-    });
-    let name_of = |one: &TouchedPatient| one.patient.clone();
-    let (patients, next) = page_of(app, asked, shown.collect(), name_of).await?;
-    let principal = name.to_owned();
-    Ok(Touched { principal, patients, next, complete: !records.is_cut })
 }

@@ -77,6 +77,12 @@ pub const TIMELINE_ITEMS_MAX: usize = 10_000;
 pub const SUMMARY_ITEMS_MAX: usize = 50;
 /// Audit records that one request reads of one entity.
 pub const TRAIL_RECORDS_MAX: usize = 100_000;
+/// Patients on one page of the breach list.
+pub const BREACH_PATIENTS_MAX: usize = 1_000_000;
+/// Records that are judged for one page of the list of patients; the next page continues there.
+pub const LIST_LOOKED_AT_MAX: usize = 5_000;
+/// Patients of a disclosure that an AuditEvent names, besides those that a search asks for.
+pub const EVENT_PATIENTS_MAX: usize = 100;
 /// Audit records that a review looks at.
 pub const REVIEW_RECORDS_MAX: usize = 500_000;
 /// Audit records behind the last reader that a question of unusual accesses reads itself.

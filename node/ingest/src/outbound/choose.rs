@@ -79,7 +79,7 @@ struct Ear<'a> {
 
 impl Ear<'_> {
     fn happened(&self, kind: MessageKind, id: String) -> Happened {
-        let TrailEntry { shard, index, record } = self.entry;
+        let TrailEntry { shard, index, record, .. } = self.entry;
         let outgoing = Some(Outgoing { kind, shard: *shard, index: *index });
         Happened { id, at: record.at.unix_micros(), outgoing, ..Happened::default() }
     }

@@ -367,6 +367,7 @@ mod tests {
         let (_, second) = log.append(b"two".to_vec()).unwrap();
         let signed = signer.sign(log.head(Timestamp::from_unix_seconds(1), signer.key_id()));
         let answer = ProvenRecord {
+            patients: Vec::new(),
             record: record(),
             leaf_hash: hex::encode(actors_audit::leaf_hash(b"two")),
             path: vec![hex::encode(actors_audit::leaf_hash(b"one"))],

@@ -119,7 +119,7 @@ async fn found_in(
             && record.entity.kind() == EntityKind::Patient
             && record.entity.tenant() == tenant
     });
-    let looks = changed.map(|TrailEntry { shard, index, record }| async move {
+    let looks = changed.map(|TrailEntry { shard, index, record, .. }| async move {
         let changes = changes_of(snapshot, &record).await?;
         Ok::<_, SubmitError>(AlertRecord { shard, index, patient: record.entity, changes })
     });

@@ -18,8 +18,8 @@ pub(super) const TURN_OWNERS_MAX: usize = 256;
 pub(super) const GROUP_OWNERS: usize = 32;
 /// Groups of owners that are counted at the same time: the rest of the machine is for the wards.
 pub(super) const GROUPS_AT_ONCE: usize = 2;
-/// Patients that one audit record names.
-pub(super) const NAMED_MAX: usize = 10_000;
+/// Patients that are held in memory to be listed in the audit log together.
+pub(super) const NAMED_MAX: usize = 250_000;
 /// Exports of an organisation that are prepared at the same time.
 pub(super) const WORKING_MAX: usize = 4;
 /// Microseconds that files are there for after they were prepared: a day.

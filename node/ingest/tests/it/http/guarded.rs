@@ -15,8 +15,8 @@ use crate::http::world::{Answer, Node, patient};
 
 const PASSWORD: &str = "correct horse battery";
 
-struct Ward {
-    node: Node,
+pub(super) struct Ward {
+    pub(super) node: Node,
     accounts: Vec<Account>,
 }
 
@@ -28,7 +28,7 @@ fn account(name: &str, role: &str, facilities: &[&str], seed: u64) -> Account {
 
 impl Ward {
     /// A patient who lies in facility NORTH, and people of several kinds.
-    async fn new() -> Self {
+    pub(super) async fn new() -> Self {
         let accounts = vec![
             account("ada", "clinician", &["NORTH"], 1),
             account("hans", "clinician", &["SOUTH"], 2),
@@ -55,7 +55,7 @@ impl Ward {
         Self { node: node.guarded(directory), accounts }
     }
 
-    async fn token(&self, name: &str) -> String {
+    pub(super) async fn token(&self, name: &str) -> String {
         let seconds = u64::try_from(self.node.clock.wall_unix_micros() / 1_000_000).unwrap();
         let account = self.accounts.iter().find(|account| account.name == name).unwrap();
         let code = account.code_at(seconds).unwrap();
@@ -64,13 +64,18 @@ impl Ward {
         answer.at("/access_token").as_str().unwrap().to_owned()
     }
 
-    async fn ask(&self, token: &str, purpose: &str, (method, path): (&str, &str)) -> Answer {
+    pub(super) async fn ask(
+        &self,
+        token: &str,
+        purpose: &str,
+        (method, path): (&str, &str),
+    ) -> Answer {
         let bearer = format!("Bearer {token}");
         let headers = [("authorization", bearer.as_str()), ("x-medulla-purpose", purpose)];
         self.node.send(method, path, &headers, Body::empty()).await
     }
 
-    async fn get(&self, token: &str, path: &str) -> Answer {
+    pub(super) async fn get(&self, token: &str, path: &str) -> Answer {
         self.ask(token, "TREAT", ("GET", path)).await
     }
 }

@@ -1,0 +1,370 @@
+//! The search of AuditEvents for callers who may read the audit log: its records, merged with the
+//! AuditEvents that clients stored.
+//!
+//! The log is read in slices of time. The records of a slice are sorted and then rendered one by
+//! one until the page is full. A page ends at a rank, and the next one begins after it.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use actors_core::found::tie;
+use actors_runtime::trail::{self, Stretch, TrailEntry};
+use schema_fhir::FhirError;
+use schema_r4::search::{
+    Condition, Criterion, Modifier, Query, ReferenceValue, SearchValue, SortKey, Summary, Total,
+    Wanted,
+};
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::EntityId;
+use schema_types::time::{MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
+use serde_json::Value;
+
+use super::gather::count_of;
+use super::library::{FoundMatch, Library};
+use super::{searchset, shown, too_many};
+use crate::api::balp;
+use crate::error::ApiError;
+use crate::fhir::read::{FoundResource, accessed, check_purpose, question};
+use crate::gateway::{Caller, Gateway};
+use crate::http::limits::{REVIEW_RECORDS_MAX, SEARCH_LOOKED_AT_MAX, SEARCH_SORTED_MAX};
+use crate::pages::{Listing, foreign};
+
+pub(crate) const AUDIT_EVENT: &str = "AuditEvent";
+const DESK: &str = "audit";
+const SEARCH: &str = "fhir-search AuditEvent";
+const READ: &str = "fhir-read AuditEvent";
+/// The source that events name: a record does not say which node wrote it.
+const OBSERVER: &str = "medulla";
+/// The length of the first slice, and the factor between the lengths of two.
+const SLICE_MICROS: i64 = 10 * MICROS_PER_MINUTE;
+const SLICE_FACTOR: i64 = 8;
+
+/// The position of an event in the answer: its time, shard and index, all complemented if the
+/// newest come first.
+type Rank = (i64, u16, u64);
+
+/// Whether a caller's searches of AuditEvents include the audit log.
+pub(super) fn may_search(gateway: &Gateway, caller: &Caller) -> bool {
+    gateway.is_allowed(caller, AuditAction::Read, (&gateway.facility(DESK), SEARCH))
+}
+
+/// The audit record with the id `SHARD.INDEX`; `None` if there is none or the caller may not read
+/// the log.
+pub(crate) async fn read_event(
+    gateway: &Gateway,
+    caller: &Caller,
+    id: &str,
+) -> Result<Option<FoundResource>, ApiError> {
+    let desk = gateway.facility(DESK);
+    let place = id.split_once('.').and_then(|(s, i)| Some((s.parse().ok()?, i.parse().ok()?)));
+    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&desk, READ));
+    let Some((shard, index)) = place.filter(|_| is_allowed) else { return Ok(None) };
+    check_purpose(gateway, caller, (desk.clone(), READ)).await?;
+    let entry = trail::record_at(&*gateway.runtime.snapshot().await?, shard, index).await?;
+    let Some(entry) = entry.filter(|entry| *entry.record.entity.tenant() == gateway.tenant) else {
+        return Ok(None);
+    };
+    let resource = render(&entry, &BTreeSet::new())?;
+    accessed(gateway, caller, (desk, READ)).await?;
+    Ok(Some(FoundResource { resource, version: 1, updated_at: entry.record.at }))
+}
+
+fn render(entry: &TrailEntry, asked: &BTreeSet<String>) -> Result<Value, ApiError> {
+    let mut event = balp::event_with_patients(entry, OBSERVER, asked)?;
+    event["meta"]["lastUpdated"] = event["recorded"].clone();
+    Ok(event)
+}
+
+/// Answers a search with the Bundle of one page.
+pub(super) async fn search(library: &Library<'_>, query: &Query) -> Result<Value, ApiError> {
+    let searcher = library.searcher;
+    let (gateway, caller) = (searcher.gateway, searcher.caller);
+    let is_of_page = |name: &str| matches!(name, "_after" | "_count" | "_offset");
+    let asked = query.applied.iter().filter(|(name, _)| !is_of_page(name)).cloned();
+    let asked: Vec<_> = asked.collect();
+    let listing = Listing { gateway, caller, what: "fhir-search audit log", pairs: &asked };
+    let after = match &query.after {
+        Some(token) => Some(rank_of(&listing.place(token).await?).ok_or_else(foreign)?),
+        None => None,
+    };
+    let scan = Scan::new(library, query, after)?;
+    let Page { matches, next, total } = Box::pin(scan.page()).await?;
+    let (mut visible, desk) = (Vec::with_capacity(matches.len()), gateway.facility(DESK));
+    for one in matches {
+        // The owner of a stored event judges and records the access itself.
+        visible.extend(if one.owner == desk {
+            vec![one]
+        } else {
+            shown(searcher, vec![one]).await?
+        });
+    }
+    let included = Box::pin(library.included(&query.includes, &visible)).await?;
+    let included = shown(searcher, included).await?;
+    // As for `audit trail`, the search is in the trail of the patients that it names.
+    let named: Vec<EntityId> = scan.named.iter().map(|key| gateway.patient(key)).collect();
+    let what = (AuditAction::Read, SEARCH, AuditOutcome::Done);
+    let draft = gateway.draft(caller, &question(gateway), desk, what);
+    gateway.runtime.record_touching(draft, &named).await?;
+    let next = match next {
+        Some((at, shard, index)) => {
+            let place = [&at.to_be_bytes()[..], &shard.to_be_bytes(), &index.to_be_bytes()];
+            Some(listing.text(&place.concat()).await?)
+        }
+        None => None,
+    };
+    let links = searchset::Links { path: format!("/{AUDIT_EVENT}"), next };
+    Ok(searchset::bundle(searcher, query, (total, links), (&visible, &included)))
+}
+
+/// Refuses a caller without an accepted purpose.
+pub(super) async fn check(gateway: &Gateway, caller: &Caller) -> Result<(), ApiError> {
+    check_purpose(gateway, caller, (gateway.facility(DESK), SEARCH)).await
+}
+
+fn rank_of(bytes: &[u8]) -> Option<Rank> {
+    let (at, rest) = bytes.split_first_chunk()?;
+    let (shard, index) = rest.split_first_chunk()?;
+    let index = u64::from_be_bytes(index.try_into().ok()?);
+    Some((i64::from_be_bytes(*at), u16::from_be_bytes(*shard), index))
+}
+
+struct Page {
+    matches: Vec<Arc<FoundMatch>>,
+    next: Option<Rank>,
+    total: Option<u64>,
+}
+
+/// Matches in order, and the rank up to which they are complete if that is not the end.
+type Matches = (Vec<(Rank, Arc<FoundMatch>)>, Option<Rank>);
+
+struct Scan<'a> {
+    library: &'a Library<'a>,
+    query: &'a Query,
+    after: Option<Rank>,
+    is_descending: bool,
+    /// The keys of all patients that the query names.
+    named: BTreeSet<String>,
+    /// The patients of which every match concerns one, if the query says so.
+    patients: Option<Vec<String>>,
+    /// The principals of which every match has one, if the query says so.
+    agents: Option<Vec<String>>,
+}
+
+impl<'a> Scan<'a> {
+    fn new(
+        library: &'a Library<'a>,
+        query: &'a Query,
+        after: Option<Rank>,
+    ) -> Result<Self, ApiError> {
+        let is_descending = match &query.sort[..] {
+            [] => true,
+            [sort] if matches!(sort.parameter.code, "date" | "_lastUpdated") => sort.is_descending,
+            _ => {
+                let reason = "the audit log can be sorted by date or _lastUpdated only";
+                let error = FhirError::new(ErrorCode::FhirSearchParameter, "_sort", reason);
+                return Err(error.with_status(400).with_issue_type("not-supported").into());
+            }
+        };
+        let mut named = BTreeSet::new();
+        for mut condition in query.conditions.iter().cloned() {
+            condition.visit(&mut |criterion| {
+                named.extend(criterion.values.iter().filter_map(|one| patient_of(criterion, one)));
+            });
+        }
+        let (patients, agents) = (required(query, patient_of), required(query, agent_of));
+        Ok(Self { library, query, after, is_descending, named, patients, agents })
+    }
+
+    /// The rank of a position in the log, and the position of a rank.
+    const fn oriented(&self, (at, shard, index): Rank) -> Rank {
+        if self.is_descending { (!at, !shard, !index) } else { (at, shard, index) }
+    }
+
+    /// The same for a range of times.
+    const fn oriented_range(&self, times: Range<i64>) -> Range<i64> {
+        if self.is_descending {
+            times.end.saturating_neg()..times.start.saturating_neg()
+        } else {
+            times
+        }
+    }
+
+    fn is_ahead(&self, rank: Rank) -> bool {
+        self.after.is_none_or(|after| rank > after)
+    }
+
+    async fn page(&self) -> Result<Page, ApiError> {
+        let (query, is_first) = (self.query, self.after.is_none());
+        let is_count = query.summary == Summary::Count;
+        let is_counted = is_first && (is_count || query.total == Some(Total::Accurate));
+        let skip = if is_first { usize::try_from(query.offset).unwrap_or(usize::MAX) } else { 0 };
+        let end = if is_count { 0 } else { skip.saturating_add(count_of(query)) };
+        let wanted = if is_counted { usize::MAX } else { end.saturating_add(1) };
+        let (mut all, reached) = self.logged(wanted).await?;
+        let stored = self.stored().await?.into_iter();
+        all.extend(stored.filter(|(rank, _)| reached.is_none_or(|reached| *rank <= reached)));
+        if reached.is_some() && (is_counted || all.len() < skip) {
+            return Err(too_many());
+        }
+        all.sort_by_key(|(rank, _)| *rank);
+        let has_total = is_first && reached.is_none() && query.total != Some(Total::None);
+        let total = u64::try_from(all.len()).ok().filter(|_| has_total);
+        let has_more = all.len() > end;
+        all.truncate(end);
+        let next = if has_more { all.last().map(|(rank, _)| *rank) } else { reached };
+        Ok(Page { matches: all.into_iter().skip(skip).map(|(_, one)| one).collect(), next, total })
+    }
+
+    /// The stored events that match. They come first unless an order is requested.
+    async fn stored(&self) -> Result<Vec<(Rank, Arc<FoundMatch>)>, ApiError> {
+        let (gateway, caller) = (self.library.searcher.gateway, self.library.searcher.caller);
+        let directory = gateway.directory(AUDIT_EVENT);
+        let is_past = self.query.sort.is_empty() && self.after.is_some_and(|at| at.0 > i64::MIN);
+        if is_past || !gateway.is_allowed(caller, AuditAction::Read, (&directory, SEARCH)) {
+            return Ok(Vec::new());
+        }
+        let all = Box::pin(self.library.all(&[AUDIT_EVENT], self.query, SEARCH_SORTED_MAX)).await?;
+        let rank = |one: &FoundMatch| {
+            let at = match self.query.sort.first().map(|sort| sort.key(&one.indexed)) {
+                Some(Some(SortKey::Time(at))) => self.oriented((at, 0, 0)).0,
+                Some(Some(SortKey::Number(_) | SortKey::Text(..)) | None) => i64::MAX,
+                None => i64::MIN,
+            };
+            (at, 0, tie(&one.indexed.id))
+        };
+        let ranked = all.into_iter().map(|one| (rank(&one), one));
+        Ok(ranked.filter(|(rank, _)| self.is_ahead(*rank)).collect())
+    }
+
+    /// The first records that match: `wanted` of them, or fewer if a limit is reached.
+    async fn logged(&self, wanted: usize) -> Result<Matches, ApiError> {
+        let Range { mut start, end } = self.oriented_range(self.times().await?);
+        start = start.max(self.after.map_or(i64::MIN, |after| after.0));
+        let mut length = if self.patients.is_some() { i64::MAX } else { SLICE_MICROS };
+        let (mut matches, mut read, mut rendered) = (Vec::new(), 0, 0);
+        while start < end {
+            let slice = start..start.saturating_add(length).min(end);
+            let Some((ranks, count)) = self.slice(slice.clone()).await? else {
+                length = slice.end.saturating_sub(slice.start) / SLICE_FACTOR;
+                if length < MICROS_PER_SECOND {
+                    return Err(too_many());
+                }
+                read += REVIEW_RECORDS_MAX;
+                continue;
+            };
+            for rank in ranks {
+                matches.extend(self.matching(rank).await?.map(|one| (rank, one)));
+                rendered += 1;
+                if matches.len() >= wanted || rendered >= SEARCH_LOOKED_AT_MAX {
+                    return Ok((matches, Some(rank)));
+                }
+            }
+            (start, length, read) = (slice.end, length.saturating_mul(SLICE_FACTOR), read + count);
+            if read >= REVIEW_RECORDS_MAX && start < end {
+                return Ok((matches, Some((start - 1, u16::MAX, u64::MAX))));
+            }
+        }
+        Ok((matches, None))
+    }
+
+    /// The times at which the log can have matches. Clocks differ by a minute at most.
+    async fn times(&self) -> Result<Range<i64>, ApiError> {
+        let (snapshot, (from, to)) = (&self.library.snapshot, self.library.dates);
+        let mut oldest = i64::MAX;
+        let mut newest = self.library.searcher.gateway.runtime.now().unix_micros();
+        for shard in trail::shards(snapshot).await? {
+            let Some(first) = trail::record_at(snapshot, shard, 0).await? else { continue };
+            oldest = oldest.min(first.record.at.unix_micros());
+            let head = trail::newest_head(snapshot, shard).await?;
+            newest = newest.max(head.map_or(newest, |head| head.head.at.unix_micros()));
+        }
+        let oldest = oldest.saturating_sub(MICROS_PER_MINUTE);
+        Ok(from.max(oldest)..to.min(newest.saturating_add(MICROS_PER_MINUTE)))
+    }
+
+    /// The ranks of the candidates in a slice, and the number of all its records. `None` if it has
+    /// too many.
+    async fn slice(&self, slice: Range<i64>) -> Result<Option<(BTreeSet<Rank>, usize)>, ApiError> {
+        let gateway = self.library.searcher.gateway;
+        let Range { start, end } = self.oriented_range(slice);
+        let (from, to) = (Timestamp::from_unix_micros(start), Timestamp::from_unix_micros(end));
+        let entities: Vec<Option<EntityId>> = match &self.patients {
+            Some(keys) => keys.iter().map(|key| Some(gateway.patient(key))).collect(),
+            None => vec![None],
+        };
+        let (mut ranks, mut count) = (BTreeSet::new(), 0);
+        for entity in &entities {
+            let stretch = Stretch { entity: entity.as_ref(), from, to };
+            let take = |TrailEntry { shard, index, record, .. }| {
+                count += 1;
+                let rank = self.oriented((record.at.unix_micros(), shard, index));
+                let is_agent = |all: &Vec<String>| {
+                    all.iter().any(|one| {
+                        [record.principal.as_str(), record.source.as_str()].contains(&one.as_str())
+                    })
+                };
+                if *record.entity.tenant() == gateway.tenant
+                    && self.is_ahead(rank)
+                    && self.agents.as_ref().is_none_or(is_agent)
+                {
+                    ranks.insert(rank);
+                }
+            };
+            if !trail::visit(&self.library.snapshot, stretch, REVIEW_RECORDS_MAX, take).await? {
+                return Ok(None);
+            }
+        }
+        Ok(Some((ranks, count)))
+    }
+
+    /// The event at a rank, if it meets the conditions.
+    async fn matching(&self, rank: Rank) -> Result<Option<Arc<FoundMatch>>, ApiError> {
+        let (library, (_, shard, index)) = (self.library, self.oriented(rank));
+        let Some(entry) = trail::record_at(&library.snapshot, shard, index).await? else {
+            return Ok(None);
+        };
+        let desk = library.searcher.gateway.facility(DESK);
+        let mut found = library.derived(render(&entry, &self.named)?, desk, entry.record.at);
+        // A principal is no stored resource, but clients ask for `agent=NAME`.
+        let (resource_type, id) = ("Practitioner".to_owned(), entry.record.principal.to_string());
+        let agent = ReferenceValue { resource_type, id, ..ReferenceValue::default() };
+        found.indexed.values.push(("agent", SearchValue::Reference(agent)));
+        let found = Arc::new(found);
+        Ok(library.meets(self.query, &found).await?.then_some(found))
+    }
+}
+
+/// The values of the first criterion that every match meets and whose values all have a `name`.
+fn required(query: &Query, name: fn(&Criterion, &Wanted) -> Option<String>) -> Option<Vec<String>> {
+    query.conditions.iter().find_map(|condition| {
+        let Condition::Own(criterion) = condition else { return None };
+        criterion.values.iter().map(|one| name(criterion, one)).collect()
+    })
+}
+
+/// The key of the patient that a value asks for.
+fn patient_of(criterion: &Criterion, wanted: &Wanted) -> Option<String> {
+    let Wanted::Reference(to) = wanted else { return None };
+    let is_patient = match criterion.parameter.code {
+        "patient" => true,
+        "entity" => to.resource_type == "Patient",
+        _ => false,
+    };
+    (is_patient && criterion.modifier == Modifier::None && !to.id.is_empty()).then(|| to.id.clone())
+}
+
+/// The principal or source that a value asks for.
+fn agent_of(criterion: &Criterion, wanted: &Wanted) -> Option<String> {
+    if criterion.parameter.code != "agent" {
+        return None;
+    }
+    if let (Modifier::None, Wanted::Reference(to)) = (&criterion.modifier, wanted) {
+        return Some(to.id.clone()).filter(|id| !id.is_empty());
+    }
+    let (Modifier::Identifier, Wanted::Token { code, .. }) = (&criterion.modifier, wanted) else {
+        return None;
+    };
+    code.clone()
+}
