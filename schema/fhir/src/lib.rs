@@ -16,6 +16,7 @@ mod fuzzing;
 mod invariants;
 mod json;
 pub mod limits;
+mod narrative;
 pub mod outcome;
 mod path;
 mod people;

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::limits::STRING_BYTES_MAX;
+use crate::narrative::{NOT_A_NARRATIVE, is_narrative};
 use crate::time::{parse_date, parse_date_time, parse_instant, parse_time};
 
 /// A primitive type of FHIR R4.
@@ -104,7 +105,7 @@ impl Primitive {
             Self::Text | Self::Markdown => {
                 (text.len() <= STRING_BYTES_MAX && !text.contains('\0'), "string is too long")
             }
-            Self::Xhtml => (is_narrative(text), "not an XHTML div, or with active content"),
+            Self::Xhtml => (is_narrative(text), NOT_A_NARRATIVE),
             Self::Boolean
             | Self::Decimal
             | Self::Integer
@@ -168,15 +169,6 @@ fn is_base64(text: &str) -> bool {
         count += 1;
     }
     count > 0 && count.is_multiple_of(4) && padding <= 2
-}
-
-fn is_narrative(text: &str) -> bool {
-    const ACTIVE: [&str; 9] =
-        ["<script", "<iframe", "<object", "<embed", "<form", "<link", "<base", "<head", "<body"];
-    let trimmed = text.trim();
-    let closed = trimmed.ends_with("</div>") || trimmed.ends_with("/>");
-    let lower = trimmed.to_ascii_lowercase();
-    trimmed.starts_with("<div") && closed && !ACTIVE.iter().any(|tag| lower.contains(tag))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use crate::error::FhirError;
 use crate::invariants;
 use crate::limits::ISSUES_MAX;
+use crate::narrative::{NOT_A_NARRATIVE, is_narrative};
 use crate::path::ElementPath;
 use crate::tables::{Element, ElementKind, Tables, TypeDefinition, resource_type};
 
@@ -267,6 +268,8 @@ fn loose(report: &mut ProblemList, name: &str, value: &Value, path: &ElementPath
         Value::String(text) => {
             if text.is_empty() {
                 report.add(path, "value", "empty string");
+            } else if name == "div" && !is_narrative(text) {
+                report.add(path, "value", NOT_A_NARRATIVE);
             }
         }
         Value::Array(items) => {

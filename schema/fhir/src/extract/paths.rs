@@ -1,5 +1,5 @@
 //! Where each R4 type keeps its patient, date, codes, categories, status, stay and device. The
-//! table follows the Patient compartment; Group and Person, which name many, belong to nobody.
+//! table follows the Patient compartment; Group and Person, which can name many, have no path.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
