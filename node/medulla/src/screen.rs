@@ -8,6 +8,17 @@ use serde_json::Value;
 
 use crate::failure::Failure;
 
+/// The Unicode noncharacters that stand for colours until a line is printed, with their escape
+/// sequences; the last one ends a colour. No escape character of the text itself is ever printed.
+const MARKS: [(char, &str); 6] = [
+    ('\u{fdd0}', "\u{1b}[31m"),
+    ('\u{fdd1}', "\u{1b}[32m"),
+    ('\u{fdd2}', "\u{1b}[33m"),
+    ('\u{fdd3}', "\u{1b}[2m"),
+    ('\u{fdd4}', "\u{1b}[1m"),
+    ('\u{fdd5}', "\u{1b}[0m"),
+];
+
 /// Where output goes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Screen {
@@ -70,13 +81,27 @@ impl Screen {
 
     /// A line for a person.
     pub(crate) fn say(&self, line: impl AsRef<str>) {
-        if self.is_json { self.note(line) } else { output(line.as_ref()) }
+        if self.is_json { self.note(line) } else { write_line(&self.shown(line.as_ref())) }
     }
 
     /// A line that is about the work and not its result.
     pub(crate) fn note(&self, line: impl AsRef<str>) {
         // There is nobody else to tell.
-        let _unheard = writeln!(std::io::stderr(), "{}", line.as_ref());
+        let _unheard = writeln!(std::io::stderr(), "{}", self.shown(line.as_ref()));
+    }
+
+    /// A line as it is printed: harmless, and with the colours of [`Screen::paint`].
+    fn shown(self, line: &str) -> String {
+        let line = harmless(line);
+        let mut shown = String::with_capacity(line.len());
+        for character in line.chars() {
+            match MARKS.iter().find(|(mark, _)| *mark == character) {
+                Some((_, sequence)) if self.has_colours => shown.push_str(sequence),
+                Some(_) => {}
+                None => shown.push(character),
+            }
+        }
+        shown
     }
 
     /// The result for a program, if one reads; call it last.
@@ -86,19 +111,19 @@ impl Screen {
         }
     }
 
-    /// Text in a colour.
+    /// Text in a colour, for [`Screen::say`] and [`Screen::note`].
     pub(crate) fn paint(&self, colour: Colour, text: &str) -> String {
         if !self.has_colours {
             return text.to_owned();
         }
-        let number = match colour {
-            Colour::Red => 31,
-            Colour::Green => 32,
-            Colour::Yellow => 33,
-            Colour::Faint => 2,
-            Colour::Bold => 1,
+        let (mark, _) = match colour {
+            Colour::Red => MARKS[0],
+            Colour::Green => MARKS[1],
+            Colour::Yellow => MARKS[2],
+            Colour::Faint => MARKS[3],
+            Colour::Bold => MARKS[4],
         };
-        format!("\u{1b}[{number}m{text}\u{1b}[0m")
+        format!("{mark}{text}{}", MARKS[5].0)
     }
 
     /// The colour of a band or severity.
@@ -114,14 +139,43 @@ impl Screen {
 /// Why standard output takes no more.
 static BROKEN: OnceLock<ErrorKind> = OnceLock::new();
 
-/// A line on standard output that is the result itself.
-pub(crate) fn output(line: &str) {
-    output_bytes(format!("{line}\n").as_bytes());
+/// Text that cannot control a terminal. Control characters other than tab and line feed are written
+/// as in JSON, so that JSON keeps its meaning.
+fn harmless(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() && !matches!(character, '\n' | '\t') {
+            shown.extend(["\\u".to_owned(), format!("{:04x}", u32::from(character))]);
+        } else {
+            shown.push(character);
+        }
+    }
+    shown
 }
 
-/// Bytes on standard output that are the result itself. After a part could not be written nothing
-/// more is: a file with a hole in it would pass for a whole one.
+/// A line on standard output that is the result itself.
+pub(crate) fn output(line: &str) {
+    write_line(&harmless(line));
+}
+
+/// Bytes on standard output that are the result itself: unchanged for a file or a pipe, and as
+/// harmless text for a terminal.
 pub(crate) fn output_bytes(bytes: &[u8]) {
+    if std::io::stdout().is_terminal() {
+        let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").replace('\r', "\n");
+        write(harmless(&text).as_bytes());
+    } else {
+        write(bytes);
+    }
+}
+
+fn write_line(line: &str) {
+    write(format!("{line}\n").as_bytes());
+}
+
+/// After a part could not be written nothing more is: a file with a hole in it would pass for a
+/// whole one.
+fn write(bytes: &[u8]) {
     if BROKEN.get().is_some() {
         return;
     }
@@ -160,7 +214,8 @@ impl Table {
 
     /// Adds a row. Instants are shown in the person's zone.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        self.rows.push(cells.into_iter().map(|cell| crate::when::shown(&cell)).collect());
+        self.rows
+            .push(cells.into_iter().map(|cell| harmless(&crate::when::shown(&cell))).collect());
     }
 
     /// The lines, numbers to the right.
@@ -199,19 +254,9 @@ fn is_number(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b'-' | b','))
 }
 
-/// Characters that take room: colour sequences do not.
+/// Characters that take room: the marks of colours do not.
 fn visible(text: &str) -> usize {
-    let mut count = 0;
-    let mut in_sequence = false;
-    for character in text.chars() {
-        match (in_sequence, character) {
-            (false, '\u{1b}') => in_sequence = true,
-            (true, 'm') => in_sequence = false,
-            (true, _) => {}
-            (false, _) => count += 1,
-        }
-    }
-    count
+    text.chars().filter(|character| MARKS.iter().all(|(mark, _)| mark != character)).count()
 }
 
 #[cfg(test)]
@@ -232,12 +277,23 @@ mod tests {
 
     #[test]
     fn columns_line_up_whatever_their_colours() {
-        let mut table = Table::new(&["ward", "beds", "note"]);
-        table.row(["ICU1".to_owned(), "4".to_owned(), "\u{1b}[31mfull\u{1b}[0m".to_owned()]);
-        table.row(["MED1".to_owned(), "120".to_owned(), String::new()]);
-        assert_eq!(
-            table.lines(),
-            ["ward  beds  note", "ICU1     4  \u{1b}[31mfull\u{1b}[0m", "MED1   120",]
-        );
+        let screen = Screen { is_json: false, has_colours: true };
+        let mut table = Table::new(&["ward", "note", "beds"]);
+        table.row(["ICU1".to_owned(), screen.paint(Colour::Red, "full"), "4".to_owned()]);
+        table.row(["MED1".to_owned(), String::new(), "120".to_owned()]);
+        let lines: Vec<String> = table.lines().iter().map(|line| screen.shown(line)).collect();
+        let full = "ICU1  \u{1b}[31mfull\u{1b}[0m     4";
+        assert_eq!(lines, ["ward  note  beds", full, "MED1         120"]);
+    }
+
+    #[test]
+    fn stored_text_cannot_control_the_terminal() {
+        let screen = Screen { is_json: false, has_colours: true };
+        let name = screen.paint(Colour::Bold, "A\u{1b}[31m\u{9b}2J\r\u{7}");
+        assert_eq!(screen.shown(&name), "\u{1b}[1mA\\u001b[31m\\u009b2J\\u000d\\u0007\u{1b}[0m");
+        let value = Value::from("\u{9b}\u{7f}\u{1b}");
+        let printed = harmless(&value.to_string());
+        assert!(!printed.contains(char::is_control));
+        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), value);
     }
 }

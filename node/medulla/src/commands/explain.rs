@@ -35,7 +35,9 @@ pub(crate) fn run(arguments: &ExplainArguments, screen: Screen) -> Result<(), Fa
     }
     for line in page.trim_end().lines() {
         match line.trim_start_matches('#') {
-            title if title.len() < line.len() => output(&screen.paint(Colour::Bold, title.trim())),
+            title if title.len() < line.len() => {
+                screen.say(screen.paint(Colour::Bold, title.trim()))
+            }
             _ => output(line),
         }
     }
