@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use actors_runtime::{SubmitError, blob};
 use actors_store::keys::{self, Family};
+use actors_store::limits::CHUNK_BYTES_MAX;
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot};
 use schema_types::audit::{AuditAction, AuditOutcome, QUARANTINE_COMMAND};
 use schema_types::error_code::ErrorCode;
@@ -267,6 +268,38 @@ async fn note_end(
     let what = (AuditAction::Execute, operation.as_str(), outcome);
     let draft = gateway.draft(caller, &origin, gateway.facility("quarantine"), what);
     gateway.runtime.record(draft, rows).await
+}
+
+/// Removes the content of an item that is about an erased patient (KEY-1). The item remains as a
+/// settled one, because the audit log refers to it.
+pub(crate) async fn erase(
+    gateway: &Gateway,
+    id: u64,
+    keeps_bytes: bool,
+) -> Result<(), SubmitError> {
+    let snapshot = gateway.runtime.snapshot().await?;
+    let Some(mut record) = read(&*snapshot, id).await? else { return Ok(()) };
+    let mut rows = Vec::new();
+    if let RawMessage::Archived { digest, length_bytes } = record.raw {
+        let own = request_key(gateway, digest, &record.content_type);
+        for key in [repeat_key(gateway, digest), own] {
+            if snapshot.get(&key).await?.is_some_and(|value| value[..] == id.to_be_bytes()) {
+                rows.push(Mutation::clear(key));
+            }
+        }
+        if !keeps_bytes {
+            let chunks =
+                usize::try_from(length_bytes).unwrap_or_default().div_ceil(CHUNK_BYTES_MAX);
+            let chunk = |number| Mutation::clear(keys::raw_chunk(&digest.0, None, number));
+            rows.extend((0..).take(chunks).map(chunk));
+        }
+    }
+    record.raw = RawMessage::Inline(Phi::new(Vec::new()));
+    record.content_type.clear();
+    record.resolved_at.get_or_insert(gateway.runtime.now());
+    "erased".clone_into(&mut record.resolution);
+    rows.push(Mutation::set(keys::quarantine(id), encode_quarantine(&record)));
+    gateway.runtime.write_counts(rows).await
 }
 
 /// Items of which [`count_waiting`] counts at most so many.

@@ -8,6 +8,7 @@
 
 mod access;
 pub(crate) mod change;
+pub(crate) mod creator;
 mod deliver;
 mod filter;
 mod follow;
@@ -32,4 +33,3 @@ pub use target::{HookRules, HookTarget};
 
 pub(crate) use limits::SOCKETS_MAX;
 pub(crate) use operations::{announce, routes};
-pub(crate) use rows::removed;

@@ -54,6 +54,21 @@ pub struct Erased {
     pub audit_shard: Option<u16>,
     /// The index in that log.
     pub audit_index: Option<u64>,
+    /// The places that may still hold data of the patient; empty if the erasure reached all.
+    #[serde(default)]
+    pub unreached: Vec<UnreachedPlace>,
+}
+
+/// A place that an erasure could not reach.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UnreachedPlace {
+    /// The kind of place, for example `quarantine`, `bulk-export` or `lake`.
+    pub place: String,
+    /// What remains there, and what an operator can do about it. Contains no patient data.
+    pub reason: String,
+    /// The ids of the affected items or tables, if they are known.
+    #[serde(default)]
+    pub items: Vec<String>,
 }
 
 /// The SpO2 scale that NEWS2 uses for a patient.

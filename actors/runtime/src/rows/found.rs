@@ -67,7 +67,8 @@ pub fn found_row(owner: &EntityId, found: &Found) -> Bytes {
 }
 
 /// The row that says when a version of a resource was stored.
-pub(crate) fn changed_row(owner: &EntityId, meta: &ResourceMeta) -> Mutation {
+#[must_use]
+pub fn changed_row(owner: &EntityId, meta: &ResourceMeta) -> Mutation {
     let resource = (meta.key.resource_type.as_str(), meta.key.id.as_str());
     let version = StoredAs::Version(meta.version);
     changed(owner, resource, (meta.updated_at, version))

@@ -9,6 +9,8 @@ use schema_types::ids::EntityId;
 
 use super::Runtime;
 use crate::entity::access::{AccessControl, AccessRequest};
+use crate::error::SubmitError;
+use crate::rows::live;
 
 impl Runtime {
     fn access(&self) -> &AccessControl {
@@ -58,16 +60,40 @@ impl Runtime {
         self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
     }
 
+    /// Whether somebody may do something to an entity whose state was read without asking it, for
+    /// data about it that another entity stores. The caller records the access.
+    #[must_use]
+    pub fn may_change<E: Entity>(
+        &self,
+        request: AccessRequest<'_>,
+        (entity, state): (&EntityId, &E::State),
+        (action, operation): (AuditAction, &str),
+    ) -> bool {
+        let note = AuditNote::new(action, operation);
+        self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
+    }
+
     /// Whether policies let somebody look at an entity of which these facts are known, without
     /// asking it.
     #[must_use]
     pub fn may_look(&self, request: AccessRequest<'_>, entity: &EntityId, facts: Facts) -> bool {
-        let note = AuditNote::new(AuditAction::Read, "query");
+        self.may_read_by_facts(request, (entity, facts), "query")
+    }
+
+    /// Like [`Runtime::may_look`], for one operation.
+    #[must_use]
+    pub fn may_read_by_facts(
+        &self,
+        request: AccessRequest<'_>,
+        (entity, facts): (&EntityId, Facts),
+        operation: &str,
+    ) -> bool {
+        let note = AuditNote::new(AuditAction::Read, operation);
         self.access().check(request, (entity, &note), || facts).is_ok()
     }
 
-    /// Whether a patient's consents let somebody look, whatever policies say: for questions over
-    /// all patients, which policies allow or deny as a whole.
+    /// Whether a patient's consents, and the labels that restrict the whole record, let somebody
+    /// look: for questions over all patients, which policies otherwise allow or deny as a whole.
     #[must_use]
     pub fn has_consent<E: Entity>(
         &self,
@@ -80,7 +106,11 @@ impl Runtime {
             Authority::Internal | Authority::Unproven => &nothing,
         };
         let note = AuditNote::new(AuditAction::Read, "query");
-        self.access().is_consented((request, grant), &note, &E::facts(entity, state)).is_some()
+        let facts = E::facts(entity, state);
+        if facts.labels.is_empty() {
+            return self.access().is_consented((request, grant), (entity, &note), &facts).is_some();
+        }
+        self.access().check(request, (entity, &note), || facts).is_ok()
     }
 
     /// Whether somebody may decide what becomes of a record whose patient keeps it from some: they
@@ -95,6 +125,14 @@ impl Runtime {
         let note = AuditNote::new(AuditAction::Update, RECORD_CONSENT);
         facts.consents.is_empty()
             || self.access().check_consent_change(request, (entity, &note), &facts).is_ok()
+    }
+
+    /// Makes a patient's live row again if an earlier release wrote it with other access flags.
+    ///
+    /// # Errors
+    /// [`SubmitError`] when the store refuses, or the patient changed meanwhile.
+    pub async fn renew_live_row(&self, patient: &EntityId) -> Result<(), SubmitError> {
+        live::renew(&*self.node.core.store, patient).await
     }
 
     /// The labels within a state, read without asking the entity, that somebody may not see.

@@ -126,7 +126,10 @@ async fn item(app: &App, asked: &RequestHead, id: &str) -> ApiResult<QuarantineI
     admit(app, asked, gateway.facility("quarantine"), &operation).await?;
     let record = record(app, id).await?;
     let snapshot = gateway.runtime.snapshot().await?;
-    let raw = quarantine::raw(&*snapshot, &record).await?;
+    let mut raw = quarantine::raw(&*snapshot, &record).await?;
+    if record.channel == CHANNEL {
+        raw = crate::subscriptions::creator::without_headers(raw);
+    }
     let repair = match record.resolved_at {
         None => suggest(gateway, &record, &raw).await.map(suggested),
         Some(_) => None,

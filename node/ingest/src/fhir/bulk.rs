@@ -5,6 +5,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | `ask`, `filters`, `elements` | what is wanted |
+//! | `scoped` | what the token permits |
 //! | `job` | an export as it is kept |
 //! | `walk`, `owner` | whose resources, and which of them |
 //! | `work` | counts them, and names everybody in the audit log |
@@ -12,11 +13,13 @@
 
 pub(super) mod ask;
 mod elements;
+pub(super) mod erasure;
 mod file;
 mod filters;
 mod job;
 mod limits;
 mod owner;
+mod scoped;
 mod walk;
 mod work;
 
@@ -37,11 +40,12 @@ use schema_types::time::Timestamp;
 use serde_json::json;
 
 use super::body::posted;
-use super::jobs::{Jobs, KEPT_MAX, accepted, own};
+use super::jobs::{Jobs, KEPT_MAX, accepted};
 use super::path::key;
 use super::prefer::Preferences;
 use super::read::{accessed, check_purpose, read};
 use super::respond::{HttpResult, base_url, check_accept, finish};
+use super::scopes::Scopes;
 use crate::error::ApiError;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
@@ -93,8 +97,8 @@ async fn start(app: &Arc<App>, asked: &RequestHead, body: Body, scope: ExportSco
     let path = asked.uri.path_and_query().map_or("", |path| path.as_str());
     let url = format!("{}{path}", base.strip_suffix("/fhir").unwrap_or(&base));
     let is_lenient = Preferences::of(&asked.headers).is_lenient;
-    let request = ExportRequest::read(scope, url, &pairs, is_lenient)?;
-    let all = ["Patient".to_owned()];
+    let mut request = ExportRequest::read(scope, url, &pairs, is_lenient)?;
+    let all = [scoped::restrict(&Scopes::of(gateway, caller), &mut request).await?];
     let types = if request.types.is_empty() { &all[..] } else { &request.types[..] };
     for of in types {
         let operation = format!("fhir-search {of}");
@@ -108,6 +112,7 @@ async fn start(app: &Arc<App>, asked: &RequestHead, body: Body, scope: ExportSco
         request,
         principal: caller.principal.as_str().to_owned(),
         purpose: caller.purpose.clone(),
+        authority: Some(caller.authority.clone()),
         at: gateway.runtime.now().unix_micros(),
         state: JobState::Working,
         place: WalkPlace::default(),
@@ -148,7 +153,7 @@ async fn get_status(
 async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
     let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
-    let job: ExportJob = own(gateway, asked, id).await?;
+    let job = scoped::own_export(gateway, asked, id).await?;
     match &job.state {
         JobState::Done(_) => Ok(manifest(app, asked, id, &job)),
         JobState::Failed(reason) => {
@@ -209,7 +214,7 @@ async fn cancel(
 
 async fn remove(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let _export: ExportJob = own(gateway, asked, id).await?;
+    let _export = scoped::own_export(gateway, asked, id).await?;
     Jobs::<ExportJob>::new(&gateway.runtime, &gateway.tenant).remove(id).await?;
     Ok(accepted("x-progress", "cancelled"))
 }
@@ -224,7 +229,7 @@ async fn get_file(
 
 async fn file_of(app: &Arc<App>, asked: &RequestHead, id: &str, name: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let job: ExportJob = own(gateway, asked, id).await?;
+    let job = scoped::own_export(gateway, asked, id).await?;
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such file");
     let number = name.strip_suffix(".ndjson").and_then(|number| number.parse::<usize>().ok());
     let is_done = matches!(job.state, JobState::Done(_));

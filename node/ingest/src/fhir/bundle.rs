@@ -22,10 +22,11 @@ use super::bundle_names::{EntryNames, name_entries};
 use super::claim::{RACES_MAX, is_raced};
 use super::exchange::Exchange;
 use super::patch::{Patch, plan_patch};
-use super::plan::{PlannedWrite, WriteRequest, plan, plan_delete};
+use super::plan::{PlannedWrite, WriteRequest, plan_at, plan_delete};
 use super::read::accessed;
 use super::refuse;
 use super::renewed_snapshot::RenewedSnapshot;
+use super::scopes::writes::check_entry;
 use super::store::{StoredWrite, store};
 use super::whom;
 use crate::error::ApiError;
@@ -152,6 +153,9 @@ async fn plan_entries(
     for position in bundle.execution_order() {
         let entry = &bundle.entries[position];
         if entry.method == Method::Get {
+            if bundle.kind == BundleKind::Transaction {
+                check_entry(exchange, entry).await?;
+            }
             continue;
         }
         match plan_entry(exchange, snapshot, entry, names).await {
@@ -214,6 +218,7 @@ pub(crate) async fn plan_entry(
     let (Some(resource_type), Some(id)) = (entry.resource_type(), entry.id.clone()) else {
         return unsupported("the entry names no resource");
     };
+    check_entry(exchange, entry).await?;
     let condition = match &entry.target {
         Target::Conditional { query, .. } => Some(query),
         Target::Type(_) | Target::Instance { .. } | Target::Other(_) => {
@@ -269,7 +274,7 @@ pub(crate) async fn plan_entry(
         prefix: &format!("{place}."),
         claim: names.claims.get(&entry.index).cloned(),
     };
-    let mut planned = plan(exchange, snapshot, wanted).await?;
+    let mut planned = plan_at(exchange, snapshot, wanted, names.owners.get(&entry.index)).await?;
     planned.rows.extend(names.origins.get(&entry.index).cloned());
     Ok(EntryPlan::Write(Box::new(planned)))
 }

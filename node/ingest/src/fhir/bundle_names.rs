@@ -10,13 +10,14 @@ use futures::future::BoxFuture;
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Resolution, Target};
 use schema_fhir::{BundlePlan, FhirError, Reference, Resource};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::MessageDigest;
+use schema_types::ids::{EntityId, MessageDigest};
 
 use super::bundle_conditions::{Condition, ConditionResults, Placeholders, condition_of};
 use super::bundle_ids::{Context, Effect, NewEntry, each_reference, sent_uuid};
 use super::claim::{CreateClaim, claim};
 use super::exchange::Exchange;
 use super::foreign_resources::name_visitors;
+use super::linked::attachments;
 use super::place::SUBJECT_MEMBERS;
 use super::plan::{content_digest, without_version};
 use super::{conditional, index};
@@ -41,6 +42,8 @@ pub(crate) struct EntryNames {
     pub(crate) claims: BTreeMap<usize, CreateClaim>,
     /// Rows that say which server a resource came from, by place.
     pub(crate) origins: BTreeMap<usize, Mutation>,
+    /// The patients of Binary entries, by place.
+    pub(crate) owners: BTreeMap<usize, EntityId>,
     /// The ids that the placeholders stand for.
     pub(crate) placeholders: Placeholders,
 }
@@ -93,6 +96,8 @@ async fn name_all(
     })?;
     naming.rewrite(plan).await?;
     link_subjects(plan)?;
+    let bundle = (&*plan, exchange.base_url.as_str());
+    naming.names.owners = attachments::owners_in(&exchange.gateway, snapshot, bundle).await?;
     Ok(naming.names)
 }
 
@@ -181,10 +186,9 @@ impl Naming<'_> {
 
     /// `None`: the entry depends on one that has no id yet.
     async fn assign(&mut self, entry: &BundleEntry) -> Result<Option<Assigned>, ApiError> {
-        let (gateway, snapshot) = (&self.exchange.gateway, self.snapshot);
         let Some(condition) = condition_of(entry) else { return self.new_id(entry, false).await };
         let Some(condition) = self.names.placeholders.resolve(&condition) else { return Ok(None) };
-        self.results.search((gateway, snapshot), &condition).await?;
+        self.results.search((self.exchange, self.snapshot), &condition).await?;
         match self.results.only(&condition, &request_path(entry)) {
             Ok(Some(id)) => {
                 let id = id.to_owned();
@@ -204,7 +208,8 @@ impl Naming<'_> {
         };
         if let Some(Ok(id)) = &assigned {
             let query = (condition.0, condition.1.as_str());
-            let claim = claim(gateway, snapshot, query, resource.value()).await?;
+            let claim =
+                claim(&self.exchange.gateway, self.snapshot, query, resource.value()).await?;
             self.names.claims.insert(entry.index, claim);
             if self.kind != BundleKind::Collection {
                 self.results.created.insert(condition, id.clone());
@@ -279,9 +284,7 @@ impl Naming<'_> {
                 {
                     let condition = self.names.placeholders.resolve(&(resource_type, query));
                     let Some(condition) = condition else { return Ok(None) };
-                    self.results
-                        .search((&self.exchange.gateway, self.snapshot), &condition)
-                        .await?;
+                    self.results.search((self.exchange, self.snapshot), &condition).await?;
                     self.selected(&condition).map(|id| (resource_type, id.to_owned()))
                 }
                 (None, Reference::Local { resource_type: "Patient", id }) if own_rank > 0 => {
@@ -336,7 +339,7 @@ impl Naming<'_> {
         }
         for condition in conditions {
             if let Some(condition) = self.names.placeholders.resolve(&condition) {
-                self.results.search((&self.exchange.gateway, self.snapshot), &condition).await?;
+                self.results.search((self.exchange, self.snapshot), &condition).await?;
             }
         }
         plan.rewrite_references(&mut |resource_type, query| {

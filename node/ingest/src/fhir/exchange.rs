@@ -123,7 +123,12 @@ impl Exchange {
     pub(crate) async fn archive_ahead(&self, planned: &[PlannedWrite]) -> Result<(), SubmitError> {
         let all = planned.iter().flat_map(|one| std::iter::once(one).chain(&one.companions));
         let owners: BTreeSet<&EntityId> = all.map(|one| &one.owner).collect();
-        if self.raw.len() <= ARCHIVE_INLINE_BYTES_MAX && owners.len() < 2 {
+        // A move into or out of a record is a command to both owners; only the new one keeps it.
+        let changes_kind = planned.iter().any(|one| {
+            one.moved_from.as_ref().is_some_and(|former| former.entity.kind() != one.owner.kind())
+        });
+        let is_several = owners.len() > 1 || (changes_kind && !self.raw.is_empty());
+        if self.raw.len() <= ARCHIVE_INLINE_BYTES_MAX && !is_several {
             return Ok(());
         }
         let mut patients = owners.iter().filter(|owner| owner.kind() == EntityKind::Patient);

@@ -1,5 +1,5 @@
-//! Commands to other entities that follow from a stored resource: merges, device associations and
-//! device values. They are not part of the resource's commit.
+//! Commands to other entities that follow from a stored resource: merges, device associations,
+//! device values and filing. They are not part of the resource's commit.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,15 @@ use actors_patient::Patient;
 use actors_runtime::{Attachments, SubmitError};
 use schema_fhir::extract::PatientLinkRole;
 use schema_fhir::{FhirFacts, Reference, Resource};
-use schema_types::clinical::Provenance;
+use schema_types::clinical::{Provenance, ResourceKey};
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId};
 
 use super::device_values;
 use super::exchange::Exchange;
+use super::linked::filing;
+use super::linked::writes::SharedWrite;
+use crate::error::ApiError;
 use crate::gateway::Origin;
 
 /// A command that follows once a resource is stored.
@@ -40,6 +44,10 @@ pub(crate) enum FollowUp {
         /// The values.
         observations: Vec<schema_types::clinical::Observation>,
     },
+    /// A linked resource may belong in another place now.
+    File(ResourceKey),
+    /// The write belongs in the audit trails of patients whose records do not store it.
+    Audit(SharedWrite),
 }
 
 /// The follow-ups of a resource that is stored at `owner`.
@@ -51,7 +59,8 @@ pub(super) fn of(
     let mut follow_ups = Vec::new();
     let is_used = !matches!(facts.status.as_str(), "inactive" | "entered-in-error");
     if let Some(patient) = named_patient(exchange, facts).filter(|_| is_used) {
-        follow_ups.push(FollowUp::Associate { device: owner.clone(), patient });
+        let device = exchange.gateway.device(facts.id.as_deref().unwrap_or_default());
+        follow_ups.push(FollowUp::Associate { device, patient });
     }
     follow_ups.extend(merges(exchange, facts, owner));
     follow_ups.extend(device_values::follow_up(owner, resource.value(), facts));
@@ -112,6 +121,14 @@ pub(super) async fn run(
                 let work = || device_values::forward(exchange, &origin, &device, &observations);
                 ("device values", patience.find_room(work).await)
             }
+            FollowUp::Audit(write) => ("audit record", write.record(exchange, &origin).await),
+            FollowUp::File(key) => {
+                if let Err(ApiError { code, message, .. }) = file(exchange, &key).await {
+                    let warning = format!("{code}: stored without its filing: {message}");
+                    warnings.entry(index).or_insert(warning);
+                }
+                continue;
+            }
         };
         match result {
             Err(SubmitError::Rejected(Rejection { code, reason, .. })) => {
@@ -122,6 +139,15 @@ pub(super) async fn run(
         }
     }
     Ok(warnings)
+}
+
+/// Tries twice, because another request may be filing the same resource.
+async fn file(exchange: &Exchange, key: &ResourceKey) -> Result<(), ApiError> {
+    let attempt = || filing::file(&exchange.gateway, &exchange.caller, key);
+    match attempt().await {
+        Err(error) if error.code != ErrorCode::AccessDenied => attempt().await,
+        result => result,
+    }
 }
 
 fn follow_attachments(exchange: &Exchange) -> Attachments {

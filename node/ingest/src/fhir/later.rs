@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use actors_core::Authority;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, Request, State};
@@ -20,6 +21,7 @@ use serde_json::{Value, json};
 
 use super::prefer::Preferences;
 use super::respond::{HttpResult, base_url, finish, json_response};
+use crate::erasure::answers::has_erased;
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
 use crate::http::app::App;
@@ -44,6 +46,7 @@ struct LaterAnswer {
     tenant: TenantId,
     principal: PrincipalId,
     purpose: String,
+    authority: Authority,
     begun_at: Timestamp,
     /// The Bundle with the response; `None`: it is in work.
     answer: Option<Value>,
@@ -67,6 +70,7 @@ impl LaterAnswers {
             tenant: gateway.tenant.clone(),
             principal: caller.principal.clone(),
             purpose: caller.purpose.clone(),
+            authority: caller.authority.clone(),
             begun_at: now,
             answer: None,
         };
@@ -80,13 +84,40 @@ impl LaterAnswers {
         }
     }
 
+    /// Replaces a finished answer that may contain a patient who was erased since (KEY-1).
+    async fn check_erased(&self, gateway: &Gateway, name: &str) -> Result<(), ApiError> {
+        let held = self
+            .held()
+            .get(name)
+            .filter(|one| one.tenant == gateway.tenant)
+            .map(|one| (one.answer.clone(), one.begun_at));
+        let Some((Some(answer), begun_at)) = held else { return Ok(()) };
+        if has_erased(gateway, &answer, begun_at).await? {
+            let reason = "the answer was withdrawn after the erasure of a patient; what the \
+                          request changed remains";
+            let error = ApiError::new(ErrorCode::FhirGone, reason);
+            self.finish(name, bundle(error.status, &HeaderMap::new(), error.outcome()));
+        }
+        Ok(())
+    }
+
+    /// Does that for all answers of an organisation.
+    pub(crate) async fn withdraw_erased(&self, gateway: &Gateway) -> Result<(), ApiError> {
+        let names: Vec<String> = self.held().keys().cloned().collect();
+        for name in names {
+            self.check_erased(gateway, &name).await?;
+        }
+        Ok(())
+    }
+
     /// What a place holds for a caller; `None`: nothing for them.
     fn of(&self, app: &App, caller: &Caller, name: &str) -> Option<Option<Value>> {
         let held = self.held();
         let one = held.get(name)?;
         let is_theirs = one.tenant == app.gateway.tenant
             && one.principal == caller.principal
-            && one.purpose == caller.purpose;
+            && one.purpose == caller.purpose
+            && super::scopes::includes(caller, &one.authority);
         is_theirs.then(|| one.answer.clone())
     }
 }
@@ -183,7 +214,14 @@ async fn get_answer(
     Path(name): Path<String>,
     asked: RequestHead,
 ) -> Response {
-    finish(match app.later.of(&app, &asked.caller, &name) {
+    let mut held = app.later.of(&app, &asked.caller, &name);
+    if matches!(held, Some(Some(_))) {
+        if let Err(error) = Box::pin(app.later.check_erased(&app.gateway, &name)).await {
+            return error.into_fhir();
+        }
+        held = app.later.of(&app, &asked.caller, &name);
+    }
+    finish(match held {
         None => Err(nothing()),
         Some(Some(answer)) => Ok(json_response(200, &answer)),
         Some(None) => {

@@ -19,9 +19,10 @@ use serde_json::{Map, Value};
 
 use super::bundle_conditions::Placeholders;
 use super::claim::RACES_MAX;
-use super::exchange::Exchange;
+use super::exchange::{Exchange, Prefer};
 use super::plan::{PlannedWrite, WriteRequest, content_digest, plan, without_version};
 use super::read::{FoundResource, check_read, learned_at, person};
+use super::scopes::READ;
 use super::write::{WriteAttempt, WriteResult, try_to_store};
 use super::{index, person_news, stored, telemedicine, whom};
 use crate::error::ApiError;
@@ -127,6 +128,26 @@ impl Patch {
             Self::Merge(_) | Self::Attendance(_) => None,
         };
         operations.into_iter().flatten().try_for_each(|one| resolve_in(one, false, placeholders))
+    }
+
+    /// Whether its outcome can reveal values of the resource.
+    fn reads(&self) -> bool {
+        let sets = |one: &Value| matches!(one["op"].as_str(), Some("add" | "replace" | "remove"));
+        let has_expression = |one: &Value| {
+            let mut parts = one["part"].as_array().into_iter().flatten();
+            let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".[]".contains(&byte);
+            let is_path = |path: &str| path.bytes().all(is_plain);
+            parts.any(|part| {
+                part["name"] == "path" && !part["valueString"].as_str().is_some_and(is_path)
+            })
+        };
+        match self {
+            Self::Json(operations) => !operations.as_array().into_iter().flatten().all(sets),
+            Self::FhirPath(parameters) => {
+                parameters["parameter"].as_array().into_iter().flatten().any(has_expression)
+            }
+            Self::Merge(_) | Self::Attendance(_) => false,
+        }
     }
 
     fn apply(&self, resource: &Value) -> Result<Value, FhirError> {
@@ -278,6 +299,16 @@ pub(super) async fn plan_patch(
     let before = current(exchange, snapshot, key).await?;
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     check_read(gateway, caller, (&before.owner, &before.key), Some(before.version)).await?;
+    let is_returned = !prefix.is_empty() && exchange.prefer == Some(Prefer::Representation);
+    let (scopes, stored) = (exchange.scopes(), (&before.owner, &before.resource));
+    scopes.check(stored, "u").await?;
+    if is_returned || patch.reads() {
+        scopes.check(stored, READ).await?;
+    }
+    let place = (&before.owner, &before.key);
+    if !super::guard::is_fully_visible((gateway, caller), place, &before.resource).await? {
+        return Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"));
+    }
     if if_match.is_some_and(|expected| expected != before.version) {
         let reason = "the current version is not the expected one";
         return Err(FhirError::new(ErrorCode::FhirVersionConflict, "", reason).into());

@@ -6,12 +6,15 @@ use actors_patient::matching::Contradiction;
 use actors_patient::state::has_person;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
+use futures::FutureExt as _;
 use schema_fhir::extract::{contained_subject, nameless_subject};
 use schema_fhir::{FhirError, FhirFacts, Reference, Resource};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
+use super::linked;
+use crate::error::ApiError;
 use crate::gateway::Gateway;
 use crate::identity::DescribedPatient;
 use crate::merged;
@@ -25,7 +28,6 @@ const LOOSE: &[&str] = &[
     "Basic",
     "Communication",
     "CommunicationRequest",
-    "Device",
     "Invoice",
     "Provenance",
     "QuestionnaireResponse",
@@ -55,17 +57,31 @@ impl From<SubmitError> for OwnerError {
     }
 }
 
-/// The entity that a resource belongs to. `facts.id` must be set.
+impl From<OwnerError> for ApiError {
+    fn from(error: OwnerError) -> Self {
+        match error {
+            OwnerError::Problem(problem) => problem.into(),
+            OwnerError::Store(error) => error.into(),
+        }
+    }
+}
+
+/// The entity that a resource belongs to. `facts.id` must be set. `expected` is the patient of a
+/// Binary according to other entries of the same request.
 pub(crate) async fn place(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    facts: &FhirFacts,
-    resource: &Resource,
+    (facts, resource): (&FhirFacts, &Resource),
+    expected: Option<&EntityId>,
 ) -> Result<EntityId, OwnerError> {
     let id = facts.id.as_deref().unwrap_or_default();
     match facts.resource_type {
         "Patient" => return Ok(gateway.patient(id)),
-        "Device" => return Ok(gateway.device(id)),
+        of if linked::TYPES.contains(&of) => {
+            return Ok(linked::owner(gateway, snapshot, resource.value(), expected)
+                .boxed()
+                .await?);
+        }
         _ => {}
     }
     let is_somebodys = !is_loose(facts.resource_type);

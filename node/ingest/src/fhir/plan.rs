@@ -20,12 +20,14 @@ use super::address::{self, AddressClaim, FormerOwner};
 use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
 use super::follow_up::{self, FollowUp};
-use super::place::{self, OwnerError};
+use super::linked::{self, attachments, writes};
+use super::place;
 use super::recorded::{self, Recorded};
+use super::scopes::writes::check_content;
 use super::{derived, device_values, found, index, patient_write, person_news, telemedicine, whom};
 use crate::error::ApiError;
+use crate::subscriptions::creator;
 use crate::subscriptions::register::{SUBSCRIPTION, register};
-use crate::subscriptions::removed;
 use crate::test_data;
 
 /// Bytes of a ward's name; facilities refuse longer ones.
@@ -54,6 +56,23 @@ pub(crate) struct PlannedWrite {
 }
 
 impl PlannedWrite {
+    /// A write with nothing else in its commit.
+    pub(super) const fn plain(owner: EntityId, write: ResourceWrite) -> Self {
+        Self {
+            index: 0,
+            owner,
+            write,
+            rows: Vec::new(),
+            preconditions: Vec::new(),
+            number_claims: Vec::new(),
+            follow_ups: Vec::new(),
+            moved_from: None,
+            companions: Vec::new(),
+            is_claimed: false,
+            is_rebased: false,
+        }
+    }
+
     /// Whether it writes at other entities than its owner.
     pub(crate) fn has_others(&self) -> bool {
         self.moved_from.is_some() || self.companions.iter().any(|one| one.owner != self.owner)
@@ -110,6 +129,27 @@ pub(crate) async fn plan(
     snapshot: &dyn Snapshot,
     wanted: WriteRequest<'_>,
 ) -> Result<PlannedWrite, ApiError> {
+    plan_at(exchange, snapshot, wanted, None).await
+}
+
+/// The same with the patient of a Binary, if other entries of the request determine it.
+pub(super) async fn plan_at(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    wanted: WriteRequest<'_>,
+    expected: Option<&EntityId>,
+) -> Result<PlannedWrite, ApiError> {
+    let planned = plan_write(exchange, snapshot, wanted, expected).await?;
+    check_content(exchange, snapshot, planned).boxed().await
+}
+
+/// The same without a check of scopes, for what the server derives from a permitted write.
+pub(super) async fn plan_write(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    wanted: WriteRequest<'_>,
+    expected: Option<&EntityId>,
+) -> Result<PlannedWrite, ApiError> {
     let renamed = whom::renamed(exchange, snapshot, (wanted.resource, wanted.mode)).await?;
     let wanted = WriteRequest { resource: renamed.as_ref().unwrap_or(wanted.resource), ..wanted };
     let computed = telemedicine::computed(wanted.resource);
@@ -119,11 +159,7 @@ pub(crate) async fn plan(
     let wanted = WriteRequest { resource, ..wanted };
     let mut facts = extract(wanted.resource, &exchange.extract_context());
     check_facts(&facts)?;
-    let owner = match place::place(&exchange.gateway, snapshot, &facts, wanted.resource).await {
-        Ok(owner) => owner,
-        Err(OwnerError::Problem(problem)) => return Err(problem.into()),
-        Err(OwnerError::Store(error)) => return Err(error.into()),
-    };
+    let owner = place::place(&exchange.gateway, snapshot, (&facts, resource), expected).await?;
     let (resource_type, id) = (facts.resource_type, facts.id.clone().unwrap_or_default());
     let (claim, recorded) =
         addressed(exchange, snapshot, (&owner, resource_type, &id), &wanted).await?;
@@ -142,7 +178,10 @@ pub(crate) async fn plan(
         rows.push(claim.row);
         preconditions.push(claim.precondition);
     }
-    let follow_ups = follow_up::of(exchange, &facts, (&owner, wanted.resource));
+    rows.extend(attachments::rows(&owner, resource.value(), &exchange.base_url));
+    let versions = (before, Some((&owner, resource.value())));
+    let mut follow_ups = writes::check(exchange, snapshot, wanted.mode, versions).boxed().await?;
+    follow_ups.extend(follow_up::of(exchange, &facts, (&owner, wanted.resource)));
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::stay_meant(snapshot, &owner, &id).await?;
     }
@@ -165,9 +204,8 @@ pub(crate) async fn plan(
         // What the client expects was compared with what it was shown.
         (write.follows, write.if_match) = (Some(recorded.version), None);
     }
-    let index = wanted.index;
     Ok(PlannedWrite {
-        index,
+        index: wanted.index,
         owner,
         write,
         rows,
@@ -288,6 +326,9 @@ pub(super) fn write(
     write.encounter = encounter_fact(exchange, wanted, facts);
     write.device_links = device_links(exchange, facts);
     write.marks = facts.marks.take().unwrap_or_default();
+    if facts.resource_type == linked::BUNDLE {
+        write.marks.labels = linked::labels(wanted.resource.value(), &exchange.extract_context());
+    }
     write.plan = in_its_zone(exchange, facts.monitoring.take().unwrap_or_default());
     write
 }
@@ -368,6 +409,18 @@ fn device_links(exchange: &Exchange, facts: &FhirFacts) -> Vec<DeviceLink> {
 pub(crate) async fn plan_delete(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
+    wanted: (usize, ResourceKey),
+    if_match: Option<u64>,
+) -> Result<Option<PlannedWrite>, ApiError> {
+    match plan_removal(exchange, snapshot, wanted, if_match).await? {
+        Some(planned) => check_content(exchange, snapshot, planned).boxed().await.map(Some),
+        None => Ok(None),
+    }
+}
+
+async fn plan_removal(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
     (index, mut key): (usize, ResourceKey),
     if_match: Option<u64>,
 ) -> Result<Option<PlannedWrite>, ApiError> {
@@ -389,13 +442,15 @@ pub(crate) async fn plan_delete(
         address::claim(&owner.entity, address, Some(&holder))?;
     let (mut companions, mut follow_ups) = (Vec::new(), Vec::new());
     if let Some((owner, former)) = former {
+        let versions = (Some((&owner, &former)), None);
+        follow_ups = writes::check(exchange, snapshot, WriteMode::Delete, versions).boxed().await?;
         follow_ups.extend(device_values::withdrawal(exchange, &owner, &former));
         rows.extend(found::cleared_rows(&owner, &former));
         let versions = (None, Some(&former));
         companions = telemedicine::companions(exchange, snapshot, versions).await?;
     }
     if key.resource_type == SUBSCRIPTION {
-        rows.extend(removed(tenant, &key.id));
+        rows.extend(creator::plan_delete(exchange, snapshot, &key.id).boxed().await?);
     }
     let recorded = match holder.foreign {
         Some(shown) => {
@@ -409,17 +464,15 @@ pub(crate) async fn plan_delete(
     let mut write = ResourceWrite::new(key, WriteMode::Delete, Vec::new(), facts);
     write.if_match = if_match.filter(|_| recorded.is_none());
     write.follows = recorded.map(|recorded| recorded.version);
+    let is_rebased = write.follows.is_some();
+    let plain = PlannedWrite::plain(owner.entity, write);
     Ok(Some(PlannedWrite {
         index,
-        owner: owner.entity,
-        is_rebased: write.follows.is_some(),
-        write,
         rows,
         preconditions,
-        number_claims: Vec::new(),
         follow_ups,
-        moved_from: None,
         companions,
-        is_claimed: false,
+        is_rebased,
+        ..plain
     }))
 }

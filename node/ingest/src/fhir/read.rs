@@ -16,9 +16,12 @@ use schema_types::time::Timestamp;
 use schema_wire::journal::decode_record;
 use serde_json::{Value, json};
 
+use super::guard;
 use super::identified;
 use super::index;
 use super::person_news;
+use super::scopes::{READ, Scopes};
+use super::search::audit_log;
 use super::store::unexpected;
 use super::{stored, versions};
 use crate::error::ApiError;
@@ -81,7 +84,8 @@ pub(crate) async fn check_purpose(
     caller: &Caller,
     (entity, operation): (EntityId, &str),
 ) -> Result<(), ApiError> {
-    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&entity, operation));
+    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&entity, operation))
+        || gateway.is_own_record(caller, (&entity, operation)).await?;
     check_purpose_and(is_allowed, gateway, caller, (entity, operation)).await
 }
 
@@ -114,6 +118,8 @@ pub(crate) async fn read(
     mut key: ResourceKey,
     version: Option<u64>,
 ) -> Result<FoundResource, ApiError> {
+    let scopes = Scopes::of(gateway, caller);
+    scopes.require(&key.resource_type, READ).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let tenant = &gateway.tenant;
     let mut owner = index::owner(&*snapshot, tenant, &key.resource_type, &key.id).await?;
@@ -145,9 +151,18 @@ pub(crate) async fn read(
     };
     drop(snapshot);
     if key.resource_type == "Patient" && owner.is_none() {
-        return read_person(gateway, caller, key, version).await;
+        let record = gateway.patient(&key.id);
+        let shown = read_person(gateway, caller, key, version).await?;
+        return scopes.check((&record, &shown.resource), READ).await.map(|()| shown);
     }
     let Some(owner) = owner else {
+        if key.resource_type == audit_log::AUDIT_EVENT
+            && version.is_none_or(|version| version == 1)
+            && let Some(event) = Box::pin(audit_log::read_event(gateway, caller, &key.id)).await?
+        {
+            let log = gateway.facility("audit");
+            return scopes.check((&log, &event.resource), READ).await.map(|()| event);
+        }
         let entity = gateway.directory(&key.resource_type);
         let operation = format!("fhir-read {}", key.resource_type);
         check_purpose(gateway, caller, (entity.clone(), &operation)).await?;
@@ -160,7 +175,11 @@ pub(crate) async fn read(
     }
     let owner = former.unwrap_or(owner.entity);
     let shown = stored_version(gateway, &owner, &key, version).await?;
-    Ok(FoundResource { resource: stored::for_purpose(shown.resource, &caller.purpose), ..shown })
+    scopes.check((&owner, &shown.resource), READ).await?;
+    let resource = guard::disclose((gateway, caller), (&owner, &key), shown.resource).await?;
+    let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
+    let resource = stored::for_purpose(resource.ok_or_else(missing)?, &caller.purpose);
+    Ok(FoundResource { resource, ..shown })
 }
 
 /// Asks the owner for a resource, and whether its patient keeps it from the caller.

@@ -27,6 +27,7 @@ use super::found::main_date;
 use super::path::{key, known_type};
 use super::read::read;
 use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
+use super::scopes::{READ, SEARCH, Scopes};
 use super::search::{Scope, Searcher, ask_patient, search, search_in};
 use super::whole_search::matches;
 use super::{stored, whom};
@@ -127,6 +128,7 @@ impl Wanted {
 /// Collects one page.
 struct Page<'a> {
     searcher: &'a Searcher<'a>,
+    scopes: &'a Scopes,
     wanted: &'a Wanted,
     at: Timestamp,
     shown: Vec<Value>,
@@ -161,7 +163,7 @@ impl Page<'_> {
                     && self.wanted.has_type(of)
                     && self.wanted.since.is_none_or(|since| meta.updated_at > since)
                     && !withheld.hides(&meta.key);
-                if !is_wanted {
+                if !is_wanted || !self.scopes.permits_stored((record, &stored), SEARCH).await? {
                     continue;
                 }
                 if !allowed.contains_key(of) {
@@ -171,6 +173,10 @@ impl Page<'_> {
                 if allowed.get(of) != Some(&true) {
                     continue;
                 }
+                let who = (gateway, self.searcher.caller);
+                let Some(stored) = super::guard::disclose_stored(who, record, stored).await? else {
+                    continue;
+                };
                 let shown = stored::shown(&stored, record)?;
                 let purpose = &self.searcher.caller.purpose;
                 let shown = shown.filter(|resource| self.wanted.is_in_time(resource));
@@ -207,7 +213,10 @@ impl Page<'_> {
         let (mut named, mut found) = (Vec::new(), Vec::new());
         self.shown.iter().for_each(|one| references(one, &mut named));
         let named: BTreeSet<ResourceKey> = named.into_iter().collect();
-        for of in SUPPORTING.into_iter().filter(|of| self.wanted.has_type(of)) {
+        for of in SUPPORTING
+            .into_iter()
+            .filter(|of| self.wanted.has_type(of) && self.scopes.allows_type(of, SEARCH))
+        {
             let ids: Vec<&str> = named
                 .iter()
                 .filter(|key| key.resource_type == of)
@@ -245,6 +254,10 @@ async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> H
     let most = if id.is_some() { EVERYTHING_RESOURCES_MAX } else { ALL_PATIENTS_COUNT };
     let wanted = Wanted::read(asked, most)?;
     let (gateway, caller, base_url) = (&app.gateway, &asked.caller, base_url(app, asked));
+    let scopes = Scopes::of(gateway, caller);
+    scopes.require("Patient", READ).await?;
+    scopes.require_types(&wanted.types, SEARCH).await?;
+    let id = id.or_else(|| Some(scopes.only_records(&["Patient"], READ)?.first()?.as_str()));
     let pairs: Vec<_> = asked.pairs.iter().filter(|(name, _)| name != "_after").cloned().collect();
     let path = asked.uri.path();
     let listing = Listing { gateway, caller, what: path, pairs: &pairs };
@@ -260,7 +273,13 @@ async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> H
     let searcher = Searcher::new(gateway, caller, &base_url);
     let is_first = !asked.pairs.iter().any(|(name, _)| name == "_after");
     let mut records = Records::open(&searcher, id, place.clone()).await?;
-    let mut page = Page { searcher: &searcher, wanted: &wanted, at: place.at(), shown: Vec::new() };
+    let mut page = Page {
+        searcher: &searcher,
+        scopes: &scopes,
+        wanted: &wanted,
+        at: place.at(),
+        shown: Vec::new(),
+    };
     let mut behind = place.behind();
     let mut next = None;
     while let Some((record, is_person)) = records.current(gateway).await? {

@@ -43,7 +43,9 @@ pub(crate) fn write(
 
 /// The changes to the search index when a record stores a version after `former`.
 pub(crate) fn search_rows(owner: &EntityId, body: &Value, former: Option<&Value>) -> Vec<Mutation> {
-    found::changed_rows(owner, body, former.map(|former| (owner, former)))
+    let mut rows = found::changed_rows(owner, body, former.map(|former| (owner, former)));
+    rows.extend(super::linked::attachments::rows(owner, body, ""));
+    rows
 }
 
 /// The changes to the search index when a resource leaves a record.

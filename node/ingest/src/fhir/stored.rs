@@ -9,6 +9,9 @@ use schema_types::ids::{EntityId, EntityKind};
 use schema_wire::journal::{StoredBody, StoredResource};
 use serde_json::{Value, json};
 
+use crate::subscriptions::creator;
+use crate::subscriptions::register::SUBSCRIPTION;
+
 /// The body of a resource that came as FHIR; `None` for any other and for a deletion.
 pub(crate) fn json(stored: &StoredResource) -> Option<Value> {
     match &stored.body {
@@ -17,7 +20,8 @@ pub(crate) fn json(stored: &StoredResource) -> Option<Value> {
     }
 }
 
-/// The resource as a client sees it; `None` for a deletion.
+/// The resource as a client sees it, which is without the headers of a Subscription; `None` for a
+/// deletion.
 ///
 /// # Errors
 /// [`SubmitError::Damaged`] when the stored body is not a resource.
@@ -41,7 +45,10 @@ pub(crate) fn shown(
         }
         StoredBody::Json(_) => {
             let damaged = || SubmitError::Damaged { place: "resource body".to_owned() };
-            let body = json(stored).ok_or_else(damaged)?;
+            let mut body = json(stored).ok_or_else(damaged)?;
+            if meta.key.resource_type == SUBSCRIPTION {
+                creator::remove_headers(&mut body);
+            }
             let mut resource = Resource::from_value(body).map_err(|_| damaged())?;
             resource.set_version(meta.version, meta.updated_at);
             Ok(Some(resource.into_value()))

@@ -13,7 +13,7 @@ use schema_fhir::Resource;
 use serde_json::Value;
 
 use super::exchange::Exchange;
-use super::plan::{PlannedWrite, WriteRequest, content_digest, plan};
+use super::plan::{PlannedWrite, WriteRequest, content_digest, plan_write};
 use crate::error::ApiError;
 
 pub(super) use visits::{apply, attend};
@@ -81,7 +81,7 @@ fn follow<'a>(
         let prefix = "derived.";
         let wanted =
             WriteRequest { index: 0, mode, if_match, resource, digest, prefix, claim: None };
-        let mut planned = plan(exchange, snapshot, wanted).await?;
+        let mut planned = plan_write(exchange, snapshot, wanted, None).await?;
         planned.rows.extend(rows);
         planned.preconditions.extend(preconditions);
         Ok(planned)

@@ -10,11 +10,13 @@ use schema_fhir::{FhirError, Resource};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
+use super::creator;
 use super::limits::SUBSCRIPTIONS_MAX;
 use super::rows::{self, Registration};
 use super::terms::Terms;
 use crate::error::ApiError;
 use crate::fhir::exchange::Exchange;
+use crate::fhir::scopes::READ;
 
 /// The type of resource that this is about.
 pub(crate) const SUBSCRIPTION: &str = "Subscription";
@@ -46,10 +48,15 @@ pub(crate) async fn register(
         return Ok(None);
     }
     let (tenant, id) = (&gateway.tenant, resource.id().unwrap_or_default());
+    creator::check_update(exchange, snapshot, id).await?;
+    let resource = &creator::with_headers_kept(gateway, snapshot, resource).await?;
     let status = resource.value().get("status").and_then(Value::as_str).unwrap_or_default();
     let is_wanted = !matches!(status, "off" | "error");
     if is_wanted {
         let terms = Terms::read(resource.value(), &gateway.limits.hooks, &exchange.base_url)?;
+        let mut types = schema_r4::definitions::resource_types().to_vec();
+        types.retain(|of| terms.is_about(of));
+        exchange.scopes().narrow(&types, READ).await?;
         if terms.ends_at.is_some_and(|end| end <= gateway.runtime.now()) {
             let reason = "the end is over already";
             let problem = FhirError::new(ErrorCode::FhirStructure, "Subscription.end", reason);

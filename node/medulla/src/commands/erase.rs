@@ -49,6 +49,10 @@ pub(crate) async fn run(arguments: EraseArguments, screen: Screen) -> Result<(),
     } else {
         screen.say(what);
     }
+    for place in &erased.unreached {
+        screen.say(format!("not reached: {}: {}", place.place, place.reason));
+        place.items.iter().for_each(|item| screen.say(format!("  {item}")));
+    }
     if erased.key_destroyed {
         screen.say(NOTE);
     }

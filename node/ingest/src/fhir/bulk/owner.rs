@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use actors_core::{AuditNote, Rejection};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::{Patient, Withheld};
 use actors_runtime::query::ResourcesThen;
 use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
+use schema_types::audit::AuditAction;
 use schema_types::clinical::{ResourceKey, ResourceMeta};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::patient::{PatientState, Registration};
@@ -17,11 +19,12 @@ use schema_types::time::Timestamp;
 use schema_wire::journal::StoredResource;
 use serde_json::Value;
 
-use super::super::{index, read, stored};
+use super::super::{guard, index, read, stored};
 use super::elements::Elements;
 use super::filters::{self, Filters};
 use super::job::{DELETED, ExportJob};
 use crate::error::ApiError;
+use crate::fhir::scopes::{SEARCH, Scopes};
 use crate::gateway::{Caller, Gateway};
 use crate::identity::Knowledge;
 
@@ -31,6 +34,7 @@ pub(super) struct Exporter {
     pub(super) caller: Caller,
     pub(super) job: ExportJob,
     pub(super) filters: Filters,
+    scopes: Scopes,
     pub(super) elements: Elements,
     /// What is known of assigning authorities.
     pub(super) known: Arc<Knowledge>,
@@ -72,10 +76,14 @@ impl Exporter {
         caller: &Caller,
         job: ExportJob,
     ) -> Result<Self, ApiError> {
+        let authority = super::scoped::authority(gateway, caller, &job).await?;
+        // Each patient is looked at anew, whatever page the caller has open.
+        let caller =
+            Caller { purpose: job.purpose.clone(), authority, view: None, ..caller.clone() };
         Ok(Self {
             gateway: gateway.clone(),
-            // Each patient is looked at anew, whatever page the caller has open.
-            caller: Caller { purpose: job.purpose.clone(), view: None, ..caller.clone() },
+            scopes: Scopes::of(gateway, &caller),
+            caller,
             filters: filters::read(&job.request.filters)?,
             elements: Elements::read(&job.request.elements),
             known: gateway.registry.current(gateway).await?,
@@ -187,8 +195,15 @@ impl OwnerReader {
             self.awaits_person &= !(resource_type == "Patient" && id == self.owner.key());
             if self.is_wanted(exporter, &stored.meta)
                 && exporter.is_told(snapshot, &self.owner, &stored.meta).await?
+                && exporter
+                    .scopes
+                    .permits_stored((&self.owner, &stored), SEARCH)
+                    .await
+                    .map_err(failure)?
             {
-                found.push(Exported::Stored(Box::new(stored)));
+                let who = (&exporter.gateway, &exporter.caller);
+                let stored = guard::disclose_stored(who, &self.owner, stored).await?;
+                found.extend(stored.map(|stored| Exported::Stored(Box::new(stored))));
             }
         }
         Ok(Some(found))
@@ -201,6 +216,7 @@ impl OwnerReader {
             && request.wants(&meta.key.resource_type)
             && request.is_since(meta.updated_at)
             && !self.withheld.hides(&meta.key)
+            && exporter.scopes.allows_type(&meta.key.resource_type, SEARCH)
             && self.may_see(exporter, &meta.key.resource_type)
     }
 
@@ -251,7 +267,8 @@ impl OwnerReader {
         let version = (then.sequence, learned_at);
         let person = read::person(self.owner.key(), &then.state, version, known);
         let is_new = request.is_since(person.updated_at);
-        Ok(is_new.then_some(Exported::Person(person.resource)))
+        let in_scope = exporter.scopes.permits((&self.owner, &person.resource), SEARCH).await;
+        Ok((is_new && in_scope.map_err(failure)?).then_some(Exported::Person(person.resource)))
     }
 }
 
@@ -264,8 +281,20 @@ impl OwnerReader {
             OwnerState::Device(state) => &mut state.resources,
             OwnerState::Facility(state) => &mut state.resources,
         };
-        known.values().all(|meta| meta.updated_at <= at).then(|| std::mem::take(known))
+        let is_plain = |meta: &ResourceMeta| {
+            meta.updated_at <= at && !guard::applies(&self.owner, &meta.key.resource_type)
+        };
+        known.values().all(is_plain).then(|| std::mem::take(known))
     }
+}
+
+/// An error from the filter of a scope, as the export reports it.
+fn failure(error: ApiError) -> SubmitError {
+    if error.is_transient() {
+        return SubmitError::OutcomeUnknown;
+    }
+    let note = AuditNote::new(AuditAction::Read, super::work::OPERATION);
+    SubmitError::Rejected(Rejection::denied(error.code, error.message, note))
 }
 
 /// Resources by type.
@@ -289,7 +318,8 @@ impl Exporter {
         let Some(mut reader) = self.open(&*snapshot, owner, None).await? else {
             return Ok(Vec::new());
         };
-        let known = if self.filters.is_empty() { reader.take_known(self.job.at()) } else { None };
+        let is_by_type = self.filters.is_empty() && self.scopes.is_by_type();
+        let known = if is_by_type { reader.take_known(self.job.at()) } else { None };
         if let Some(known) = &known {
             let person = ("Patient", owner.key());
             for (key, meta) in known {

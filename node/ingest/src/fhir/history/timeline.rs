@@ -21,26 +21,52 @@ use super::entries::{HistoryEntry, HistoryPage};
 use super::question::{HistoryQuestion, Place};
 use crate::error::ApiError;
 use crate::fhir::read::{accessed, ask, check_purpose, check_read, read};
+use crate::fhir::scopes::{READ, SEARCH, Scopes};
 use crate::fhir::versions::former_owners;
-use crate::fhir::{index, stored};
+use crate::fhir::{guard, index, stored};
 use crate::gateway::{Caller, Gateway};
 use crate::http::limits::{HISTORY_LOOKED_AT_MAX, OWNERS_ASKED_AT_ONCE_MAX};
 
 type Who<'a> = (&'a Gateway, &'a Caller);
 
-/// A version as the client may see it.
-fn entry(
-    caller: &Caller,
+/// A version as the client may see it; `None` if it is withheld.
+async fn entry(
+    (gateway, caller): Who<'_>,
     owner: &EntityId,
     found: &StoredResource,
-) -> Result<HistoryEntry, SubmitError> {
-    let shown = stored::shown(found, owner)?;
-    Ok(HistoryEntry {
+) -> Result<Option<HistoryEntry>, SubmitError> {
+    let shown = stored::shown(found, owner)?.unwrap_or_default();
+    let shown = guard::disclose((gateway, caller), (owner, &found.meta.key), shown).await?;
+    Ok(shown.map(|shown| HistoryEntry {
         key: found.meta.key.clone(),
         version: found.meta.version,
         updated_at: found.meta.updated_at,
-        resource: shown.map(|resource| stored::for_purpose(resource, &caller.purpose)),
-    })
+        resource: (!shown.is_null()).then(|| stored::for_purpose(shown, &caller.purpose)),
+    }))
+}
+
+/// Those of some versions that other patients and labels do not withhold.
+///
+/// # Errors
+/// 404 if the latest content is withheld, as for a read.
+async fn unguarded(
+    who: Who<'_>,
+    found: Vec<(EntityId, StoredResource)>,
+) -> Result<Vec<(EntityId, StoredResource)>, ApiError> {
+    let (mut visible, mut has_content) = (Vec::with_capacity(found.len()), false);
+    for (owner, one) in found {
+        let key = &one.meta.key;
+        let is_visible = !guard::applies(&owner, &key.resource_type) || {
+            let body = stored::json(&one).unwrap_or_default();
+            guard::visible(who, (&owner, key), body).await?.is_some()
+        };
+        if !is_visible && !has_content {
+            return Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"));
+        }
+        has_content |= !one.meta.deleted;
+        visible.extend(is_visible.then_some((owner, one)));
+    }
+    Ok(visible)
 }
 
 /// A version of which the owner can be asked: of a deletion the one before.
@@ -72,10 +98,14 @@ pub(super) async fn of_resource(
     let found = versions_of_all_owners(&*snapshot, &owner, &key).await?;
     drop(snapshot);
     let readable = readable_owners((gateway, caller), (&owner, &key), &found).await?;
+    let in_scope = versions_in_scope((gateway, caller), (&owner, &key), &found).await?;
+    let found = unguarded((gateway, caller), found).await?;
     let ends = std::iter::once(None)
         .chain(found.iter().map(|(_, one)| Some(one.meta.updated_at.unix_micros())));
     let wanted = found.iter().zip(ends).filter(|((owner, one), end)| {
-        readable.contains(owner) && question.is_wanted(one.meta.updated_at.unix_micros(), *end)
+        readable.contains(owner)
+            && in_scope.contains(&one.meta.version)
+            && question.is_wanted(one.meta.updated_at.unix_micros(), *end)
     });
     let mut wanted: Vec<&(EntityId, StoredResource)> = wanted.map(|(one, _)| one).collect();
     let total = Some(wanted.len());
@@ -88,11 +118,33 @@ pub(super) async fn of_resource(
             false => one.meta.version < last,
         })
     });
-    let page = wanted.iter().take(question.count);
-    let entries = page.map(|(owner, one)| entry(caller, owner, one));
-    let entries = entries.collect::<Result<Vec<_>, _>>()?;
+    let mut entries = Vec::new();
+    for (owner, one) in wanted.iter().copied().take(question.count) {
+        entries.extend(entry((gateway, caller), owner, one).await?);
+    }
     let next = entries.last().filter(|_| wanted.len() > entries.len()).map(|one| (0, one.version));
     Ok(HistoryPage { entries, total, next })
+}
+
+/// The numbers of the versions that the caller's scopes permit.
+///
+/// # Errors
+/// 403 if they permit none.
+async fn versions_in_scope(
+    (gateway, caller): Who<'_>,
+    (current, key): (&EntityId, &ResourceKey),
+    found: &[(EntityId, StoredResource)],
+) -> Result<BTreeSet<u64>, ApiError> {
+    let (scopes, mut numbers) = (Scopes::of(gateway, caller), BTreeSet::new());
+    for (owner, one) in found {
+        if scopes.permits_stored((owner, one), READ).await? {
+            numbers.insert(one.meta.version);
+        }
+    }
+    if numbers.is_empty() && scopes.is_restricted() {
+        return Err(scopes.deny(Some(current), (&key.resource_type, READ), "this resource").await);
+    }
+    Ok(numbers)
 }
 
 /// Every version with the entity that stores it, the latest first.
@@ -236,7 +288,7 @@ pub(super) async fn of_types(
         wanted: if names.len() == 1 { question.count } else { 1 },
     };
     let (mut page, mut seen, mut looked_at) = (HistoryPage::default(), Seen::new(), 0);
-    let mut last = None;
+    let (mut last, scopes) = (None, Scopes::of(gateway, caller));
     loop {
         let mut round = Vec::new();
         // Versions at one place stay on one page: the next one begins behind it.
@@ -249,12 +301,12 @@ pub(super) async fn of_types(
             round.extend(rows.take(at));
         }
         let is_over = round.is_empty();
-        let round = versions(&*snapshot, question, round).await?;
+        let round = versions(&*snapshot, (question, &scopes), round).await?;
         see(gateway, caller, &mut seen, &round).await?;
         for (owner, name, found) in round {
             let withheld = seen.get(&(owner.clone(), name)).and_then(Option::as_ref);
             if withheld.is_some_and(|withheld| !withheld.hides(&found.meta.key)) {
-                page.entries.push(entry(caller, &owner, &found)?);
+                page.entries.extend(entry((gateway, caller), &owner, &found).await?);
             }
         }
         let has_more = rows.next().await?.is_some();
@@ -277,7 +329,7 @@ type OwnedVersion = (EntityId, &'static str, StoredResource);
 /// The versions that rows name, as far as they are wanted.
 async fn versions(
     snapshot: &dyn Snapshot,
-    question: &HistoryQuestion,
+    (question, scopes): (&HistoryQuestion, &Scopes),
     rows: Vec<(&'static str, FoundItem)>,
 ) -> Result<Vec<OwnedVersion>, ApiError> {
     let mut found = Vec::with_capacity(rows.len());
@@ -295,7 +347,9 @@ async fn versions(
             }
             None => None,
         };
-        if question.is_wanted(begin, end) {
+        if question.is_wanted(begin, end)
+            && scopes.permits_stored((&row.owner, &version), SEARCH).await?
+        {
             found.push((row.owner, name, version));
         }
     }

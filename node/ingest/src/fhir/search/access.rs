@@ -15,6 +15,7 @@ use schema_wire::journal::StoredResource;
 
 use super::{FoundMatch, Searcher};
 use crate::error::ApiError;
+use crate::fhir::guard;
 use crate::gateway::Gateway;
 
 /// Owners that are asked at the same time.
@@ -96,7 +97,15 @@ pub(crate) async fn shown(
     while let Some(answer) = asks.next().await {
         open.extend(answer?);
     }
-    Ok(found.into_iter().filter(|one| open.contains(&name(one))).collect())
+    let mut shown = Vec::with_capacity(found.len());
+    for one in found {
+        if open.contains(&name(&one))
+            && guard::audit_match((searcher.gateway, searcher.caller), &one).await?
+        {
+            shown.push(one);
+        }
+    }
+    Ok(shown)
 }
 
 /// The records that were retired into a patient.
@@ -121,5 +130,12 @@ pub(crate) async fn all_rows(
     let rows = query::resources_of_entity(&*snapshot, owner, resource_type).await?;
     let is_shown =
         |stored: &StoredResource| !stored.meta.deleted && !withheld.hides(&stored.meta.key);
-    Ok(rows.into_iter().filter(is_shown).collect())
+    let mut shown = Vec::new();
+    for stored in rows {
+        if is_shown(&stored) {
+            let who = (searcher.gateway, searcher.caller);
+            shown.extend(guard::disclose_stored(who, owner, stored).await?);
+        }
+    }
+    Ok(shown)
 }

@@ -29,7 +29,8 @@ use crate::fhir::found::{kept_here, main_date, places};
 use crate::fhir::person_news::as_known;
 use crate::fhir::read::{FoundResource, learned_at, person};
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
-use crate::fhir::{index as owners, older, stored};
+use crate::fhir::scopes::Scopes;
+use crate::fhir::{guard, index as owners, older, stored};
 use crate::http::limits::{JOINED_RECORDS_MAX, SEARCH_LOOKED_AT_MAX};
 use crate::identity::{Authorities, Knowledge};
 
@@ -45,6 +46,16 @@ pub(crate) struct FoundMatch {
 }
 
 impl FoundMatch {
+    /// A resource that is only tested against conditions.
+    pub(super) fn unversioned(
+        resource: &Value,
+        indexed: IndexedResource,
+        owner: &EntityId,
+    ) -> Self {
+        let (resource, owner) = (resource.clone(), owner.clone());
+        Self { resource, indexed, owner, version: 0, updated_at: Timestamp::MAX, dated: None }
+    }
+
     pub(crate) fn key(&self) -> ResourceKey {
         let IndexedResource { resource_type, id, .. } = &self.indexed;
         ResourceKey { resource_type: resource_type.clone(), id: id.clone() }
@@ -64,6 +75,7 @@ pub(crate) struct Library<'a> {
     pub(crate) searcher: &'a Searcher<'a>,
     pub(crate) snapshot: RenewedSnapshot,
     pub(super) authorities: Arc<Knowledge>,
+    pub(super) scopes: Scopes,
     people: Mutex<BTreeMap<EntityId, Option<Arc<VisiblePerson>>>>,
     read: Mutex<BTreeMap<(String, String), Found>>,
     looked_at: AtomicUsize,
@@ -84,6 +96,7 @@ impl<'a> Library<'a> {
             is_reindexing,
             snapshot: RenewedSnapshot::begin(&gateway.runtime).await?,
             authorities: gateway.registry.current(gateway).await?,
+            scopes: Scopes::of(gateway, searcher.writer.unwrap_or(searcher.caller)),
             people: Mutex::default(),
             read: Mutex::default(),
             looked_at: AtomicUsize::new(0),
@@ -136,7 +149,8 @@ impl<'a> Library<'a> {
             return Ok(found);
         }
         self.looked_at.fetch_add(1, Ordering::Relaxed);
-        let found = Box::pin(self.read(owner, (resource_type, id))).await?.map(Arc::new);
+        let found = Box::pin(self.read(owner, (resource_type, id))).await?;
+        let found = self.in_scope(found).await?.map(Arc::new);
         let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         if read.len() >= SEARCH_LOOKED_AT_MAX {
             read.pop_first();
@@ -162,7 +176,10 @@ impl<'a> Library<'a> {
         if let Some(stored) = stored {
             let Some(resource) = stored::shown(&stored, owner)? else { return Ok(None) };
             let (mut version, updated_at) = (stored.meta.version, stored.meta.updated_at);
-            let mut resource = resource;
+            let asking = (self.searcher.gateway, self.searcher.caller);
+            let Some(mut resource) = guard::visible(asking, (owner, &key), resource).await? else {
+                return Ok(None);
+            };
             if resource_type == "Patient" {
                 // With what other interfaces said since.
                 let written = FoundResource { resource, version, updated_at };
@@ -256,38 +273,55 @@ impl<'a> Library<'a> {
         Err(super::too_many())
     }
 
-    /// What a resource is found by, with one name for each authority.
+    /// A resource that is derived and not stored, as a match.
+    pub(super) fn derived(&self, resource: Value, owner: EntityId, at: Timestamp) -> FoundMatch {
+        let indexed = self.indexed(&resource, &owner);
+        FoundMatch { resource, indexed, owner, version: 1, updated_at: at, dated: None }
+    }
+
+    /// What a resource is found by for this caller.
     fn indexed(&self, resource: &Value, owner: &EntityId) -> IndexedResource {
-        let mut indexed = index(resource).seen_from(self.searcher.base_url);
-        if self.reads_texts {
-            indexed.add_texts(resource);
-        }
+        let how = (self.searcher.base_url, self.reads_texts);
+        let mut indexed = index_of((resource, owner), how, &self.authorities);
         let is_nameless = Needless::of(&self.searcher.caller.purpose) == Some(Needless::Identity);
         if is_nameless && indexed.resource_type == "Patient" {
             indexed.values.clear();
         }
-        let known = &self.authorities.authorities;
-        for (code, value) in &mut indexed.values {
-            match value {
-                SearchValue::Token(token) if *code == "identifier" => name_alike(known, token),
-                SearchValue::Reference(to) => {
-                    kept_here(to);
-                    to.identifier.iter_mut().for_each(|one| name_alike(known, one));
-                }
-                SearchValue::Token(_)
-                | SearchValue::Number(_)
-                | SearchValue::Date(_)
-                | SearchValue::String(_)
-                | SearchValue::Quantity(_)
-                | SearchValue::Uri(_)
-                | SearchValue::Composite(_) => {}
-            }
-        }
-        if owner.kind() == EntityKind::Patient && indexed.resource_type != "Patient" {
-            add_owner(&mut indexed, owner);
-        }
         indexed
     }
+}
+
+/// What a resource is found by, with one name for each authority.
+pub(super) fn index_of(
+    (resource, owner): (&Value, &EntityId),
+    (base_url, reads_texts): (&str, bool),
+    known: &Knowledge,
+) -> IndexedResource {
+    let mut indexed = index(resource).seen_from(base_url);
+    if reads_texts {
+        indexed.add_texts(resource);
+    }
+    let known = &known.authorities;
+    for (code, value) in &mut indexed.values {
+        match value {
+            SearchValue::Token(token) if *code == "identifier" => name_alike(known, token),
+            SearchValue::Reference(to) => {
+                kept_here(to);
+                to.identifier.iter_mut().for_each(|one| name_alike(known, one));
+            }
+            SearchValue::Token(_)
+            | SearchValue::Number(_)
+            | SearchValue::Date(_)
+            | SearchValue::String(_)
+            | SearchValue::Quantity(_)
+            | SearchValue::Uri(_)
+            | SearchValue::Composite(_) => {}
+        }
+    }
+    if owner.kind() == EntityKind::Patient && indexed.resource_type != "Patient" {
+        add_owner(&mut indexed, owner);
+    }
+    indexed
 }
 
 /// Whose something is can be said in many ways: by a number, another server's name, or a person who

@@ -1,0 +1,98 @@
+//! Asynchronous responses are in the memory of the node that made them. Each erasure therefore
+//! leaves a row with its time, which every node reads before it returns such a response.
+
+use std::collections::BTreeSet;
+
+use actors_runtime::SubmitError;
+use actors_store::tuple::{TupleReader, TupleWriter};
+use actors_store::{KeyRange, Mutation, RangeQuery, keys};
+use schema_fhir::Reference;
+use schema_types::clinical::ResourceKey;
+use schema_types::ids::EntityId;
+use schema_types::time::Timestamp;
+use serde_json::Value;
+
+use super::CLOCK_MARGIN_MICROS;
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
+use crate::fhir::{index, linked};
+use crate::gateway::Gateway;
+
+/// Erasures that are compared with a response; after more, it is withdrawn in any case.
+const COMPARED_MAX: usize = 1_000;
+/// Bundles that the server makes, as opposed to stored ones.
+const ENVELOPES: [&str; 4] = ["batch-response", "history", "searchset", "transaction-response"];
+
+fn log(gateway: &Gateway) -> TupleWriter {
+    keys::index("erasure", gateway.tenant.as_str())
+}
+
+/// Notes an erasure, by the hash that also places the record on its shard.
+pub(super) async fn note_erasure(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitError> {
+    let key = log(gateway).signed(gateway.runtime.now().unix_micros()).unsigned(patient.hash());
+    gateway.runtime.write_counts(vec![Mutation::set(key.finish(), Vec::new())]).await
+}
+
+/// Whether a response that was begun at a time may contain a patient who was erased since.
+pub(crate) async fn has_erased(
+    gateway: &Gateway,
+    response: &Value,
+    begun_at: Timestamp,
+) -> Result<bool, SubmitError> {
+    let (snapshot, prefix) =
+        (RenewedSnapshot::begin(&gateway.runtime).await?, log(gateway).finish());
+    let mut range = KeyRange::prefix(&prefix);
+    range.begin = log(gateway).signed(begun_at.unix_micros() - CLOCK_MARGIN_MICROS).finish();
+    let mut erased = BTreeSet::new();
+    let rows = RangeQuery::forward(range, COMPARED_MAX).read(&snapshot).await?;
+    for (key, _) in &rows {
+        let mut reader = TupleReader::new(&key[prefix.len()..]);
+        let hash = reader.signed().and_then(|_| reader.unsigned());
+        erased.insert(hash.map_err(|_| SubmitError::Damaged { place: "erasure row".to_owned() })?);
+    }
+    if erased.is_empty() {
+        return Ok(false);
+    }
+    let mut contents = BTreeSet::new();
+    if rows.len() >= COMPARED_MAX || !collect(response, &mut contents) {
+        return Ok(true);
+    }
+    for ResourceKey { resource_type, id } in contents {
+        let owner = match resource_type.as_str() {
+            "Patient" => Some(gateway.patient(&id)),
+            _ => index::owner(&snapshot, &gateway.tenant, &resource_type, &id)
+                .await?
+                .map(|one| one.entity),
+        };
+        if owner.is_none_or(|owner| erased.contains(&owner.hash())) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Collects the resources of a response and the patients that they refer to. Returns false if it
+/// has content whose patients cannot be told that way.
+fn collect(resource: &Value, found: &mut BTreeSet<ResourceKey>) -> bool {
+    let key = linked::key_of(resource);
+    if resource.is_null() || key.resource_type == "OperationOutcome" {
+        return true;
+    }
+    if key.resource_type == linked::BUNDLE && ENVELOPES.iter().any(|of| resource["type"] == *of) {
+        let mut entries = resource["entry"].as_array().into_iter().flatten();
+        return entries.all(|entry| collect(&entry["resource"], found));
+    }
+    collect_patients(resource, found);
+    let is_told = !key.id.is_empty() && !linked::TYPES.contains(&key.resource_type.as_str());
+    found.insert(key);
+    is_told
+}
+
+fn collect_patients(value: &Value, found: &mut BTreeSet<ResourceKey>) {
+    let reference = value["reference"].as_str().map(Reference::from_text);
+    let id = reference.and_then(|reference| reference.kept_here().into_patient());
+    found.extend(id.map(|id| ResourceKey { resource_type: "Patient".to_owned(), id }));
+    let members = value.as_object().into_iter().flat_map(serde_json::Map::values);
+    for inner in members.chain(value.as_array().into_iter().flatten()) {
+        collect_patients(inner, found);
+    }
+}

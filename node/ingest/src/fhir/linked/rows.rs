@@ -1,0 +1,145 @@
+//! The stored versions of resources outside the records: finding, moving and replacing them.
+
+use actors_facility::Facility;
+use actors_runtime::found::changed_row;
+use actors_runtime::{Host, SubmitError, blob, entity_ref, load, query};
+use actors_store::tuple::TupleReader;
+use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, Transaction, keys};
+use bytes::Bytes;
+use schema_types::clinical::{ResourceKey, ResourceMeta};
+use schema_types::ids::{EntityId, EntityKind, MessageDigest, TenantId};
+use schema_wire::journal::{StoredResource, encode_resource};
+
+use super::{DEVICE, TYPES};
+use crate::gateway::Gateway;
+use crate::limits::PAGE_ITEMS_MAX;
+
+/// The resources of one type in the index of owners, page by page.
+pub(super) struct Owners {
+    prefix: Bytes,
+    next: Option<RangeQuery>,
+}
+
+impl Owners {
+    pub(super) fn of(tenant: &TenantId, resource_type: &str) -> Self {
+        let prefix = keys::index("resource", tenant.as_str()).text(resource_type).finish();
+        Self { next: Some(RangeQuery::forward(KeyRange::prefix(&prefix), PAGE_ITEMS_MAX)), prefix }
+    }
+
+    /// The next ids that entities of a kind store or stored, with the key of the entity.
+    pub(super) async fn next_page(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        kind: EntityKind,
+    ) -> Result<Option<Vec<(String, String)>>, SubmitError> {
+        let damaged = |_| SubmitError::Damaged { place: "index row".to_owned() };
+        let Some(query) = self.next.take() else { return Ok(None) };
+        let page = snapshot.range(query.clone()).await?;
+        self.next = query.after(&page);
+        let mut found = Vec::new();
+        for (row, _) in &page.items {
+            let mut reader = TupleReader::new(&row[self.prefix.len()..]);
+            let id = reader.text().map_err(damaged)?;
+            if reader.unsigned().map_err(damaged)? == u64::from(kind.number()) {
+                found.push((id, reader.text().map_err(damaged)?));
+            }
+        }
+        Ok(Some(found))
+    }
+}
+
+/// The linked resources that have, or had, versions outside the records.
+pub(super) async fn outside(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+) -> Result<Vec<ResourceKey>, SubmitError> {
+    let mut found = Vec::new();
+    for resource_type in TYPES.into_iter().filter(|of| *of != DEVICE) {
+        let directory = load::load::<Facility>(snapshot, &gateway.directory(resource_type)).await?;
+        found.extend(directory.state.resources.into_keys());
+    }
+    let mut devices = Owners::of(&gateway.tenant, DEVICE);
+    while let Some(page) = devices.next_page(snapshot, EntityKind::Device).await? {
+        let key = |(id, _)| ResourceKey { resource_type: DEVICE.to_owned(), id };
+        found.extend(page.into_iter().map(key));
+    }
+    Ok(found)
+}
+
+/// The versions of a resource at one entity, the latest first. They are read one at a time because
+/// each can be large.
+pub(super) struct Versions<'a> {
+    owner: &'a EntityId,
+    key: &'a ResourceKey,
+    below: Option<u64>,
+}
+
+impl<'a> Versions<'a> {
+    pub(super) const fn of(owner: &'a EntityId, key: &'a ResourceKey) -> Self {
+        Self { owner, key, below: None }
+    }
+
+    pub(super) async fn next(
+        &mut self,
+        snapshot: &dyn Snapshot,
+    ) -> Result<Option<StoredResource>, SubmitError> {
+        let address = (self.key.resource_type.as_str(), self.key.id.as_str());
+        let found = query::versions(snapshot, self.owner, address, (self.below, 1)).await?.pop();
+        self.below = found.as_ref().map(|one| one.meta.version).or(self.below);
+        Ok(found)
+    }
+}
+
+/// One version, or the latest.
+pub(super) async fn version(
+    snapshot: &dyn Snapshot,
+    (owner, key): (&EntityId, &ResourceKey),
+    version: Option<u64>,
+) -> Result<Option<StoredResource>, SubmitError> {
+    query::resource(snapshot, owner, &key.resource_type, &key.id, version).await
+}
+
+fn row_key(owner: &EntityId, meta: &ResourceMeta) -> Bytes {
+    keys::resource(entity_ref(owner), &meta.key.resource_type, &meta.key.id, meta.version)
+}
+
+/// The mutations that remove the rows which others set.
+pub(super) fn cleared(rows: Vec<Mutation>) -> impl Iterator<Item = Mutation> {
+    let clear =
+        |row| if let Mutation::Set { key, .. } = row { Some(Mutation::clear(key)) } else { None };
+    rows.into_iter().filter_map(clear)
+}
+
+/// The mutations that remove a version with its content and its row in the history of its type.
+pub(super) fn removal(owner: &EntityId, stored: &StoredResource) -> Vec<Mutation> {
+    let content = encode_resource(stored);
+    let mut rows = blob::chunk_rows(Some(owner), MessageDigest::of(&content), &content);
+    rows.push(changed_row(owner, &stored.meta));
+    cleared(rows).chain([Mutation::clear(row_key(owner, &stored.meta))]).collect()
+}
+
+/// Stores a version at an entity whose state already counts it, after `before` and in the same
+/// transaction.
+pub(super) async fn put(
+    gateway: &Gateway,
+    (owner, stored): (&EntityId, &StoredResource),
+    before: Vec<Mutation>,
+) -> Result<(), SubmitError> {
+    let store = gateway.runtime.store();
+    let (value, chunks) = blob::pack(owner, &encode_resource(stored));
+    blob::stage(store, chunks.clone()).await?;
+    let mut transaction = Transaction::begin(store).await?;
+    // Conflicts with an erasure of the owner, which clears this range.
+    let ResourceKey { resource_type, id } = &stored.meta.key;
+    let versions = keys::resource_versions(entity_ref(owner), resource_type, id);
+    if transaction.get_range(RangeQuery::forward(versions, 1)).await?.items.is_empty() {
+        return Err(SubmitError::Precondition);
+    }
+    // The replaced version may have the same content, and thus the same chunks.
+    let kept: Vec<Mutation> = cleared(chunks).collect();
+    before.into_iter().filter(|row| !kept.contains(row)).for_each(|row| transaction.push(row));
+    transaction.set(row_key(owner, &stored.meta), value);
+    transaction.push(changed_row(owner, &stored.meta));
+    transaction.commit().await?;
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! A Subscription belongs to the principal who created it, and its headers are write-only.
+
+use actors_core::Authority;
+use actors_runtime::{SubmitError, query};
+use actors_store::{Mutation, Snapshot, keys};
+use bytes::Bytes;
+use schema_fhir::Resource;
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::{PrincipalId, TenantId};
+use serde_json::Value;
+
+use super::register::SUBSCRIPTION;
+use super::rows;
+use crate::error::ApiError;
+use crate::fhir::exchange::Exchange;
+use crate::fhir::stored;
+use crate::gateway::{Caller, Gateway};
+
+/// The row that names the creator of a deleted subscription, whose history remains theirs.
+fn key(tenant: &TenantId, id: &str) -> Bytes {
+    keys::index("subscription-creator", tenant.as_str()).text(id).finish()
+}
+
+/// `None` for a new id, and for a subscription that was stored before they were served.
+async fn creator(
+    snapshot: &dyn Snapshot,
+    tenant: &TenantId,
+    id: &str,
+) -> Result<Option<PrincipalId>, SubmitError> {
+    if let Some(registration) = rows::registration(snapshot, tenant, id).await? {
+        return Ok(Some(registration.principal));
+    }
+    let name = snapshot.get(&key(tenant, id)).await?;
+    Ok(name.map(|name| PrincipalId::new(String::from_utf8_lossy(&name).into_owned())))
+}
+
+/// Whether a caller may read and delete a subscription: its creator may, and so may whoever can
+/// end sessions, in order to remove the subscriptions of users who have left.
+pub(crate) async fn may_manage(
+    (gateway, caller): (&Gateway, &Caller),
+    snapshot: &dyn Snapshot,
+    id: &str,
+) -> Result<bool, SubmitError> {
+    let creator = creator(snapshot, &gateway.tenant, id).await?;
+    let sessions = (&gateway.facility("sessions"), "subscriptions");
+    Ok(creator.is_none_or(|creator| creator == caller.principal)
+        || caller.authority == Authority::Internal
+        || (gateway.security.is_some()
+            && gateway.is_allowed(caller, AuditAction::Execute, sessions)))
+}
+
+/// Rejects an update by anybody but the creator.
+pub(super) async fn check_update(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    id: &str,
+) -> Result<(), ApiError> {
+    let creator = creator(snapshot, &exchange.gateway.tenant, id).await?;
+    if creator.is_none_or(|creator| creator == exchange.caller.principal) {
+        return Ok(());
+    }
+    Err(denied(exchange, (AuditAction::Update, "fhir-update Subscription")).await)
+}
+
+/// Checks a deletion, and returns the mutations that go into its commit.
+pub(crate) async fn plan_delete(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    id: &str,
+) -> Result<Vec<Mutation>, ApiError> {
+    let tenant = &exchange.gateway.tenant;
+    if !may_manage((&exchange.gateway, &exchange.caller), snapshot, id).await? {
+        return Err(denied(exchange, (AuditAction::Delete, "fhir-delete Subscription")).await);
+    }
+    let mut rows = rows::removed(tenant, id);
+    if let Some(creator) = creator(snapshot, tenant, id).await? {
+        rows.push(Mutation::set(key(tenant, id), creator.as_str().as_bytes().to_vec()));
+    }
+    Ok(rows)
+}
+
+async fn denied(exchange: &Exchange, (action, operation): (AuditAction, &str)) -> ApiError {
+    let (gateway, code) = (&exchange.gateway, ErrorCode::AccessDenied);
+    let (what, directory) =
+        ((action, operation, AuditOutcome::Denied(code)), gateway.directory(SUBSCRIPTION));
+    let draft = gateway.draft(&exchange.caller, &exchange.origin(""), directory, what);
+    match gateway.runtime.record(draft, Vec::new()).await {
+        Ok(()) => ApiError::new(code, "the subscription belongs to another user"),
+        Err(error) => error.into(),
+    }
+}
+
+/// A Subscription with the headers of the stored version, unless it has its own.
+pub(super) async fn with_headers_kept(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    subscription: &Resource,
+) -> Result<Resource, ApiError> {
+    let (directory, id) = (gateway.directory(SUBSCRIPTION), subscription.id().unwrap_or_default());
+    let former = query::resource(snapshot, &directory, SUBSCRIPTION, id, None).await?;
+    let former = former.as_ref().and_then(stored::json).unwrap_or_default();
+    let mut value = subscription.value().clone();
+    if let Some(channel) = value.get_mut("channel").and_then(Value::as_object_mut)
+        && let Some(headers) = former["channel"].get("header")
+    {
+        channel.entry("header").or_insert_with(|| headers.clone());
+    }
+    Ok(Resource::from_value(value)?)
+}
+
+/// Removes the headers from a Subscription; returns whether it had any.
+pub(crate) fn remove_headers(subscription: &mut Value) -> bool {
+    let Some(channel) = subscription.get_mut("channel").and_then(Value::as_object_mut) else {
+        return false;
+    };
+    channel.shift_remove("_header");
+    channel.shift_remove("header").is_some()
+}
+
+/// A quarantined request without the headers of the Subscriptions in it.
+pub(crate) fn without_headers(raw: Vec<u8>) -> Vec<u8> {
+    let text = String::from_utf8_lossy(&raw);
+    if !text.contains(SUBSCRIPTION) {
+        return raw;
+    }
+    let Ok(mut request) = schema_budget::json::parse_unchecked(&raw) else {
+        // XML, or JSON that does not parse: the values cannot be told from the rest.
+        let start = ["<header", "\"header\""].iter().filter_map(|word| text.find(word)).min();
+        let cut =
+            start.map(|start| format!("{}[the rest is withheld: it has headers]", &text[..start]));
+        drop(text);
+        return cut.map_or(raw, String::into_bytes);
+    };
+    drop(text);
+    let mut is_changed = remove_headers(&mut request);
+    for entry in request.get_mut("entry").and_then(Value::as_array_mut).into_iter().flatten() {
+        is_changed |= entry.get_mut("resource").is_some_and(remove_headers);
+    }
+    if is_changed { request.to_string().into_bytes() } else { raw }
+}
