@@ -122,6 +122,7 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         node.servers.push(tokio::spawn(server.serve(listener, stopped)));
     }
     status.more_paths.extend(node.write_lake(&environment, &config, &status.reconciliation));
+    status.derived_copies.push(node.erase_in_lakes(&environment, &config));
     if let Some(images) = &node.images {
         status.reconciliation.register(Arc::new(imaging::ImageCheck(Arc::clone(images))));
         let (means, with) = ((&environment, &config), (images, listeners.dicom));

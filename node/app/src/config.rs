@@ -130,6 +130,9 @@ pub struct NodeConfig {
     pub object_store: Option<ObjectStoreConfig>,
     /// The lake; `None`: the node writes none.
     pub lake: Option<LakeConfig>,
+    /// A lake that is configured but switched off. Erasures are still applied to it, as they are to
+    /// one in the data directory.
+    pub dormant_lake: Option<LakeConfig>,
     /// How clients reach HTTP when that is another address than they ask at, for example a proxy's:
     /// a URL without a path. Default: what they ask at.
     pub public_url: Option<String>,
@@ -199,6 +202,7 @@ impl NodeConfig {
             imaging: None,
             object_store: None,
             lake: None,
+            dormant_lake: None,
             public_url: None,
             import_folder: None,
             browser_apps: Vec::new(),

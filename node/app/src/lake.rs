@@ -1,5 +1,7 @@
 //! The lake of a node: its history as files that every engine reads.
 
+mod erasure;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -149,8 +151,10 @@ impl Node {
     ) -> Option<MorePaths> {
         let lake = config.lake.clone()?;
         let places = lake.places(environment, config);
-        let places =
-            Places { lake: self.copied(places.lake.clone(), environment, config), ..places };
+        let places = Places {
+            lake: self.copied((places.lake.clone(), &lake), environment, config),
+            ..places
+        };
         let (read, stopping) = (places.clone(), self.stopping.subscribe());
         let (freshener, writer) =
             writer((&self.gateway, job), (places, lake.history_hours), stopping);
@@ -168,8 +172,13 @@ impl Node {
     }
 
     /// The folder of the lake, which is copied from now on if it has a bucket.
-    fn copied(&mut self, files: Files, environment: &Environment, config: &NodeConfig) -> Files {
-        let Some(place) = config.lake.as_ref().and_then(|lake| lake.bucket.as_ref()) else {
+    fn copied(
+        &mut self,
+        (files, lake): (Files, &LakeConfig),
+        environment: &Environment,
+        config: &NodeConfig,
+    ) -> Files {
+        let Some(place) = &lake.bucket else {
             return files;
         };
         let bucket = match object_store::open(place, environment, config) {

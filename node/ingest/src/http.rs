@@ -14,4 +14,6 @@ pub mod status;
 
 pub use crate::fhir::ImportFolder;
 pub use request::RequestHead;
-pub use status::{Exposure, MoreMetrics, MorePaths, NodeStatus, OwnUrl, ProcessingRegister};
+pub use status::{
+    DerivedCopy, Exposure, MoreMetrics, MorePaths, NodeStatus, OwnUrl, ProcessingRegister,
+};

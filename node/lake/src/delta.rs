@@ -12,6 +12,7 @@ use self::action::{Action, Add, CommitInfo, FileFormat, MetaData, Protocol, Remo
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::limits::COMMITS_TO_CHECKPOINT;
+use crate::privacy::PROPERTY;
 use crate::shape::Shape;
 
 /// The column of tables with a folder for each day.
@@ -163,11 +164,14 @@ impl DeltaLog {
     /// [`LakeError`].
     pub fn open(files: Files, shape: &Shape, (id, at): (&str, i64)) -> Result<Self, LakeError> {
         let schema_string = shape.delta_schema();
+        let protection = (PROPERTY.to_owned(), shape.protection.label().to_owned());
+        let configuration = BTreeMap::from([protection]);
         files.opened();
         let state = read_state(&files, None)?;
         let is_new = state.is_none();
         let mut log = Self { files, state: state.unwrap_or_default(), is_new: false };
-        if log.state.meta.schema_string == schema_string {
+        let known = &log.state.meta;
+        if known.schema_string == schema_string && known.configuration == configuration {
             return Ok(log);
         }
         let id = if is_new { id.to_owned() } else { log.state.meta.id.clone() };
@@ -177,7 +181,7 @@ impl DeltaLog {
             format: FileFormat { provider: "parquet".to_owned(), options: BTreeMap::new() },
             schema_string,
             partition_columns: shape.period.column().map(str::to_owned).into_iter().collect(),
-            configuration: BTreeMap::new(),
+            configuration,
             created_time: Some(log.state.meta.created_time.unwrap_or(at)),
         };
         let mut actions = vec![Action::MetaData(meta)];
@@ -187,6 +191,15 @@ impl DeltaLog {
         log.is_new = true;
         log.write(if is_new { 0 } else { log.state.version + 1 }, ("CREATE TABLE", at), actions)?;
         Ok(log)
+    }
+
+    /// Opens a table as it is; `None` unless a node has written rows to it.
+    pub(crate) fn existing(files: Files) -> Result<Option<Self>, LakeError> {
+        let state = read_state(&files, None)?.filter(|state| state.batch().is_some());
+        Ok(state.map(|state| {
+            files.opened();
+            Self { files, state, is_new: false }
+        }))
     }
 
     /// Whether it had other columns, or none, before it was opened: what came before says nothing

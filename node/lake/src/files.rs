@@ -117,6 +117,14 @@ impl Files {
         }
     }
 
+    /// Names of the folders in a folder within; none when there is no such folder.
+    pub(crate) fn list_folders(&self, folder: &str) -> Result<Vec<String>, DiskError> {
+        match self.disk.list_dirs(&self.root.join(folder)) {
+            Err(DiskError::NotFound { .. }) => Ok(Vec::new()),
+            listed => listed,
+        }
+    }
+
     /// Stem and content of the configuration files with an extension. Unreadable files are logged:
     /// their tables or results then do not exist, rather than being incomplete.
     pub(crate) fn read_all(&self, extension: &str) -> Vec<(String, Vec<u8>)> {

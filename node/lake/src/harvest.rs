@@ -24,7 +24,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actors_risk::trees::Model;
-use actors_runtime::secrets;
 use node_ingest::gateway::Gateway;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
@@ -44,11 +43,10 @@ use crate::shape::Shape;
 use crate::tables;
 use crate::views::{self, ViewTable};
 
+pub(crate) use self::batch::log_ends;
 pub(crate) use self::names::Names;
+pub(crate) use self::patient::record_row;
 pub use self::reconcile::Reconciler;
-
-/// What the digests of names in the lake are made with.
-const SECRET: &str = "lake";
 
 /// Asks the lake to have all that was acknowledged until now.
 #[derive(Debug, Clone)]
@@ -130,7 +128,7 @@ impl Harvester {
         history_hours: u64,
     ) -> Result<Self, LakeError> {
         let (runtime, rng) = (&gateway.runtime, Arc::clone(&gateway.rng));
-        let secret = secrets::shared(runtime, &*rng, (&gateway.tenant, SECRET)).await?;
+        let names = Names::of(&gateway).await?;
         let now = runtime.now();
         let views: Arc<[ViewTable]> = views::all(places.views.as_ref()).into();
         let files = places.lake;
@@ -145,7 +143,6 @@ impl Harvester {
             lake.require_views(definitions, now).map(|()| lake)
         };
         let lake = gateway.offload.run(opening).await.map_err(|_| LakeError::Unfinished)??;
-        let names = Names::new(&secret);
         let omop = places.has_omop.then(|| mapper(&names));
         Ok(Self {
             gateway,

@@ -72,6 +72,29 @@ fn fingerprint(table: &Table) -> String {
     hex::encode(&digest[..8])
 }
 
+/// The rows of `lake_snapshot` that publish the tables as they are.
+pub(crate) fn snapshot_rows<'a>(
+    tables: impl Iterator<Item = &'a Table>,
+    plan: &Plan,
+    now: Timestamp,
+) -> Vec<Row> {
+    let row = |(table, number): (&Table, i64)| Row {
+        day: Day::of(now),
+        key: plan.number.saturating_mul(1000).saturating_add(number),
+        order: 0,
+        patient: Arc::from(""),
+        cells: vec![
+            Cell::Whole(plan.version),
+            Cell::Instant(now),
+            Cell::text(table.shape.name.as_str()),
+            Cell::text(table.shape.folder()),
+            Cell::count(table.state().version),
+            Cell::count(table.state().rows()),
+        ],
+    };
+    tables.zip(0_i64..).map(row).collect()
+}
+
 impl Lake {
     /// Opens a lake, or creates it. A lake whose position is not valid for all of its tables is
     /// reset, so that it is rebuilt from the journals.
@@ -89,6 +112,13 @@ impl Lake {
         for shape in shapes {
             let name = shape.name.clone();
             opened.insert(name, Table::open(&files, shape, (&new_id(rng), at))?);
+        }
+        // Neither corrections nor erasures would reach a table that is no longer written (KEY-1).
+        let current = opened.values().map(|table: &Table| table.shape.folder());
+        let current: Vec<String> = current.chain([tables::lake_snapshot().folder()]).collect();
+        for mut former in Table::all_in(&files, &current)? {
+            former.empty(at)?;
+            former.destroy_history()?;
         }
         let snapshots = Table::open(&files, tables::lake_snapshot(), (&new_id(rng), at))?;
         let (mut plan, mut status) = position::read(&files)?.unwrap_or_default();
@@ -229,28 +259,7 @@ impl Lake {
         if self.status.is_partial && !replaces_version {
             return self.snapshots.skip(mark);
         }
-        let rows = self.tables.values().map(|table| {
-            let state = table.state();
-            let number = i64::try_from(state.version).unwrap_or(i64::MAX);
-            Row {
-                day: Day::of(now),
-                key: 0,
-                order: 0,
-                patient: Arc::from(""),
-                cells: vec![
-                    Cell::Whole(self.plan.version),
-                    Cell::Instant(now),
-                    Cell::text(table.shape.name.as_str()),
-                    Cell::text(table.shape.folder()),
-                    Cell::Whole(number),
-                    Cell::count(state.rows()),
-                ],
-            }
-        });
-        let mut rows: Vec<Row> = rows.collect();
-        for (row, number) in rows.iter_mut().zip(0_i64..) {
-            row.key = self.plan.number.saturating_mul(1000).saturating_add(number);
-        }
+        let rows = snapshot_rows(self.tables.values(), &self.plan, now);
         let change = TableChange { rows, ..TableChange::default() };
         self.snapshots.apply(change, mark)?;
         self.advance_phase(mark.at)

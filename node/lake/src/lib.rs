@@ -10,6 +10,8 @@
 //! | `rejected` | the table `lake_error`: input that cannot be turned into rows |
 //! | `copy` | the same in a bucket, for engines elsewhere |
 //! | `harvest` | brings in what commits changed, and reconciles the tables with the journals |
+//! | `privacy` | which rows a caller may see |
+//! | `dormant` | erasure in a lake that is switched off |
 //! | `views` | tables that a definition makes of FHIR resources |
 //! | `measures` | quality measures and registries as questions in SQL |
 //! | `omop` | tables of the OMOP common data model |
@@ -22,6 +24,7 @@
 pub mod copy;
 pub mod day;
 pub mod delta;
+pub mod dormant;
 pub mod error;
 pub mod files;
 pub mod harvest;
@@ -31,6 +34,7 @@ pub mod measures;
 pub mod omop;
 mod parquet_file;
 pub mod position;
+pub mod privacy;
 pub mod read;
 pub mod rejected;
 pub mod research;

@@ -29,6 +29,8 @@ pub const ENTITIES_A_SNAPSHOT: usize = 20;
 pub const RESEARCH_ROWS_AT_ONCE: usize = 200_000;
 /// Between two batches, when there is news.
 pub const BATCH_INTERVAL_MS: u64 = 3_000;
+/// How long an erasure waits for a lake before it reports the lake as not reached.
+pub const ERASURE_WAIT_MS: u64 = 10_000;
 /// How long a failed batch rests before it is tried again.
 pub const RETRY_INTERVAL_MS: u64 = 30_000;
 /// Rows of a hospital's census that are told at once: hours of the past times wards.

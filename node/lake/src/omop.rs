@@ -6,6 +6,7 @@ use schema_types::time::Timestamp;
 use schema_views::omop::{Kind, OmopRow, Table, tables};
 use serde_json::Value;
 
+use crate::privacy::Protection;
 use crate::rows::{Cell, Day};
 use crate::shape::{ColumnKind, Period, Shape};
 use crate::tables::{FINDINGS, PEOPLE};
@@ -60,7 +61,10 @@ fn shape(table: &Table) -> Shape {
     let mut columns: Vec<(&str, ColumnKind)> =
         table.fields.iter().map(|field| (field.name, kind(field.kind))).collect();
     columns.push(("committed_version", ColumnKind::Whole));
-    let area = if OF_PEOPLE.contains(&table.name) { PEOPLE } else { FINDINGS };
+    let area = match OF_PEOPLE.contains(&table.name) {
+        true => (PEOPLE, Protection::Identifying),
+        false => (FINDINGS, Protection::Row),
+    };
     Shape::new(area, &name(table.name), Period::Month, &columns)
 }
 

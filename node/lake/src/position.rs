@@ -97,7 +97,8 @@ pub struct Layout {
 /// [`LakeError::Disk`].
 pub fn layout(lake: &Files) -> Result<Option<Layout>, LakeError> {
     let Some((_, status)) = read(lake)? else {
-        return Ok((!lake.list("")?.is_empty()).then(Layout::default));
+        let is_empty = lake.list("")?.is_empty() && lake.list_folders("")?.is_empty();
+        return Ok((!is_empty).then(Layout::default));
     };
     let has_omop = status.tables.contains_key(&crate::omop::name("person"));
     Ok(Some(Layout { has_omop, has_site_views: status.views.has_site_views }))

@@ -11,6 +11,7 @@ use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::parquet_file;
+use crate::privacy::Protection;
 use crate::read::text;
 use crate::rows::{Cell, Day, Row};
 use crate::shape::ColumnKind::{Text, Whole};
@@ -39,7 +40,7 @@ pub fn shape() -> Shape {
         ("reason", Text),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, LAKE_ERROR, Period::Ever, &columns)
+    Shape::new((FINDINGS, Protection::Row), LAKE_ERROR, Period::Ever, &columns)
 }
 
 /// The kind of input that was rejected.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use arrow_array::cast::AsArray as _;
 use arrow_array::{Array as _, RecordBatch};
 use chrono::Datelike as _;
-use node_env::Rng;
-use schema_types::time::{MICROS_PER_DAY, Timestamp};
+use node_env::{DiskError, Rng};
+use schema_types::time::{MICROS_PER_DAY, MICROS_PER_SECOND, Timestamp};
 use schema_types::units::unit_code;
 
 use crate::delta::read_state;
@@ -19,13 +19,17 @@ use crate::harvest::Names;
 use crate::lake::{Lake, Plan};
 use crate::limits::{HISTORY_HOURS, RESEARCH_ROWS_AT_ONCE};
 use crate::parquet_file;
+use crate::privacy::index::research_filter;
+use crate::privacy::{Protection, RowFilter};
 use crate::read::{instant, number, text, whole};
 use crate::rows::{Cell, Day, Row};
 use crate::shape::ColumnKind::{Flag, Instant, Number, Text, Whole};
 use crate::shape::{PATIENT_KEY, Period, ROW_KEY, Shape};
 use crate::table::TableChange;
-use crate::tables::{FINDINGS, PEOPLE};
+use crate::tables::{ABOUT, FINDINGS, PEOPLE};
 
+/// How the files begin that record a copy in its source.
+const COPY_NOTE: &str = "research-copy-";
 /// Bytes of a text that can be a code.
 const CODE_BYTES_MAX: usize = 64;
 /// Ages above it are those of few people, and are not told.
@@ -243,12 +247,12 @@ const TABLES: [(&str, Period, KeptColumns); 13] = [
 /// The people of a copy: when they were born, as a year, and their sex.
 fn person() -> Shape {
     let columns = [("birth_year", Whole), ("sex", Text), ("is_deceased", Flag)];
-    Shape::new(FINDINGS, "person", Period::Ever, &columns)
+    Shape::new((FINDINGS, Protection::Row), "person", Period::Ever, &columns)
 }
 
 fn shape((name, period, columns): (&str, Period, KeptColumns)) -> Shape {
     let columns: Vec<_> = columns.iter().map(|(name, kind, _)| (*name, *kind)).collect();
-    Shape::new(FINDINGS, name, period, &columns)
+    Shape::new((FINDINGS, Protection::Row), name, period, &columns)
 }
 
 /// What a copy has.
@@ -263,6 +267,7 @@ pub struct Copied {
 struct Copier {
     lake: Lake,
     names: Names,
+    filter: RowFilter,
     dates: Dates,
     now: Timestamp,
     number: i64,
@@ -271,7 +276,8 @@ struct Copier {
 }
 
 /// Copies a lake into a folder without one, with keys made by a secret: of two copies with one
-/// secret the same people have the same keys.
+/// secret the same people have the same keys. Labelled data and patients who refuse research are
+/// left out.
 ///
 /// # Errors
 /// [`LakeError`].
@@ -281,11 +287,12 @@ pub fn copy(
     (dates, secret): (Dates, &[u8]),
     (rng, now): (&dyn Rng, Timestamp),
 ) -> Result<Copied, LakeError> {
-    crate::position::check_complete(from)?;
+    let filter = research_filter(from, now)?;
+    note_copy(from, now)?;
     let shapes = TABLES.into_iter().map(shape).chain([person()]).collect();
     let lake = Lake::open(to, shapes, (rng, now), HISTORY_HOURS)?;
     let (names, copied, people) = (Names::new(secret), Copied::default(), BTreeSet::new());
-    let mut copier = Copier { lake, names, dates, now, number: 0, copied, people };
+    let mut copier = Copier { lake, names, filter, dates, now, number: 0, copied, people };
     for (name, _, columns) in TABLES {
         let read = |copier: &Copier, rows: &RecordBatch, at| copier.row(rows, at, (name, columns));
         copier.table(from, (FINDINGS, name), &read)?;
@@ -294,6 +301,25 @@ pub fn copy(
     copier.table(from, (PEOPLE, "patient"), &read)?;
     copier.copied.people = copier.people.len();
     Ok(copier.copied)
+}
+
+/// Leaves an empty file in the source, so that erasures can report the copy. A source that may not
+/// be written is copied without it.
+fn note_copy(from: &Files, now: Timestamp) -> Result<(), DiskError> {
+    let seconds = now.unix_micros() / MICROS_PER_SECOND;
+    match from.put(&format!("{ABOUT}/{COPY_NOTE}{seconds}"), &[]) {
+        Err(DiskError::Permission { .. }) => Ok(()),
+        noted => noted,
+    }
+}
+
+/// The times at which research copies of a lake were made, in Unix seconds.
+///
+/// # Errors
+/// [`DiskError`].
+pub fn copies_of(lake: &Files) -> Result<Vec<String>, DiskError> {
+    let names = lake.list(ABOUT)?;
+    Ok(names.iter().filter_map(|name| name.strip_prefix(COPY_NOTE)).map(str::to_owned).collect())
 }
 
 type ReadRow<'a> = &'a dyn Fn(&Copier, &RecordBatch, usize) -> Option<Row>;
@@ -309,12 +335,16 @@ impl Copier {
         let files = from.within(&format!("{area}/{name}"));
         let Some(state) = read_state(&files, None)? else { return Ok(()) };
         let to = if area == PEOPLE { "person" } else { name };
+        let undeclared = || LakeError::damaged(name, "it declares no protection");
+        let protection = Protection::of(&state).ok_or_else(undeclared)?;
         let mut waiting = Vec::new();
         for path in state.files.keys() {
             let missing = || LakeError::damaged(name, "a file is missing");
             let bytes = files.get(path)?.ok_or_else(missing)?;
             for rows in parquet_file::read(bytes, None)? {
-                waiting.extend((0..rows.num_rows()).filter_map(|at| read(self, &rows, at)));
+                let mask = self.filter.mask(protection, &rows)?;
+                let shown = mask.values().set_indices();
+                waiting.extend(shown.filter_map(|at| read(self, &rows, at)));
                 if waiting.len() >= RESEARCH_ROWS_AT_ONCE {
                     self.write(to, std::mem::take(&mut waiting))?;
                 }

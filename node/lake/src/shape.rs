@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::delta::{DAY, MONTH};
 use crate::error::LakeError;
+use crate::privacy::Protection;
 use crate::rows::Day;
 
 /// The column that names a person, by a digest that only this organisation can make.
@@ -117,12 +118,19 @@ pub struct Shape {
     pub columns: Vec<Column>,
     /// Which rows lie in a folder together.
     pub period: Period,
+    /// How its rows are protected.
+    pub protection: Protection,
 }
 
 impl Shape {
     /// A table with these columns.
     #[must_use]
-    pub fn new(area: &str, name: &str, period: Period, columns: &[(&str, ColumnKind)]) -> Self {
+    pub fn new(
+        (area, protection): (&str, Protection),
+        name: &str,
+        period: Period,
+        columns: &[(&str, ColumnKind)],
+    ) -> Self {
         let column =
             |(name, kind): &(&str, ColumnKind)| Column { name: (*name).to_owned(), kind: *kind };
         Self {
@@ -130,6 +138,7 @@ impl Shape {
             area: area.to_owned(),
             columns: columns.iter().map(column).collect(),
             period,
+            protection,
         }
     }
 

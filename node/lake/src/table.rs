@@ -20,8 +20,10 @@ use crate::error::LakeError;
 use crate::files::Files;
 use crate::limits::FILE_ROWS_MAX;
 use crate::parquet_file;
+use crate::privacy::Protection;
 use crate::rows::{Day, Row, batch};
-use crate::shape::{PATIENT_KEY, Shape};
+use crate::shape::{PATIENT_KEY, Period, Shape};
+use crate::tables::AREAS;
 
 /// A batch in the log of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +88,28 @@ impl Table {
         Ok(Self { shape, log, keys: HeldKeys::default() })
     }
 
+    /// The tables in a lake that a node has written, except those in the given folders. Their
+    /// shapes have no columns, so rows can only be removed.
+    pub(crate) fn all_in(files: &Files, except: &[String]) -> Result<Vec<Self>, LakeError> {
+        let mut tables = Vec::new();
+        for area in AREAS {
+            for name in files.list_folders(area)? {
+                let mut shape = Shape::new((area, Protection::Internal), &name, Period::Ever, &[]);
+                if except.contains(&shape.folder()) {
+                    continue;
+                }
+                let Some(log) = DeltaLog::existing(files.within(&shape.folder()))? else {
+                    continue;
+                };
+                let column = log.state().meta.partition_columns.first().map(String::as_str);
+                let mut periods = [Period::Day, Period::Month].into_iter();
+                shape.period = periods.find(|one| one.column() == column).unwrap_or(Period::Ever);
+                tables.push(Self { shape, log, keys: HeldKeys::default() });
+            }
+        }
+        Ok(tables)
+    }
+
     /// The table as it is.
     #[must_use]
     pub const fn state(&self) -> &TableState {
@@ -108,11 +132,22 @@ impl Table {
             self.write(change, mark)?;
         }
         if has_erased {
-            // What earlier versions had of them goes too, whatever else was in those files.
-            let old: Vec<String> = self.state().removed.keys().cloned().collect();
-            old.iter().try_for_each(|path| self.log.destroy(path))?;
+            self.destroy_history()?;
         }
         Ok(self.state().version)
+    }
+
+    /// Applies a change that is not part of a batch.
+    pub(crate) fn amend(&mut self, change: TableChange, at: i64) -> Result<(), LakeError> {
+        let has_erased = !change.erased.is_empty();
+        self.write(change, BatchMark { number: self.state().batch().unwrap_or(0), at })?;
+        if has_erased { self.destroy_history() } else { Ok(()) }
+    }
+
+    /// Deletes the files that only earlier versions need, whatever else they contain.
+    pub(crate) fn destroy_history(&mut self) -> Result<(), LakeError> {
+        let old: Vec<String> = self.state().removed.keys().cloned().collect();
+        old.iter().try_for_each(|path| self.log.destroy(path))
     }
 
     fn write(&mut self, mut change: TableChange, mark: BatchMark) -> Result<(), LakeError> {

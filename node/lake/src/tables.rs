@@ -1,6 +1,7 @@
 //! The tables of every lake. Names of people, findings, what happened in wards, and accesses lie in
 //! folders of their own, so that a site can give rights to each.
 
+use crate::privacy::{self, Protection};
 use crate::shape::ColumnKind::{Bytes, Date, Flag, Instant, Number, Text, Whole};
 use crate::shape::{Period, Shape};
 
@@ -17,8 +18,13 @@ pub const OPERATIONS: &str = "operations";
 pub const ACCESSES: &str = "accesses";
 /// Messages as they came, sealed.
 pub const RAW: &str = "raw";
+/// Consents and labels, which only the node reads.
+pub const PRIVACY: &str = "privacy";
 /// About the lake itself.
 pub const ABOUT: &str = "about";
+/// Every area.
+pub(crate) const AREAS: [&str; 8] =
+    [PEOPLE, POPULATION, FINDINGS, OPERATIONS, ACCESSES, RAW, PRIVACY, ABOUT];
 
 /// Which versions of all tables belong together.
 pub const LAKE_SNAPSHOT: &str = "lake_snapshot";
@@ -46,7 +52,7 @@ pub fn patient() -> Shape {
         ("merged_into_key", Text),
         ("committed_version", Whole),
     ];
-    Shape::new(PEOPLE, "patient", Period::Ever, &columns)
+    Shape::new((PEOPLE, Protection::Identifying), "patient", Period::Ever, &columns)
 }
 
 /// A record of a person, under the key of the person whom it is about by now: that of the record
@@ -62,7 +68,7 @@ pub fn person() -> Shape {
         ("is_deceased", Flag),
         ("committed_version", Whole),
     ];
-    Shape::new(POPULATION, "person", Period::Ever, &columns)
+    Shape::new((POPULATION, Protection::Row), "person", Period::Ever, &columns)
 }
 
 /// A stay or visit.
@@ -77,7 +83,7 @@ pub fn encounter() -> Shape {
         ("end_at", Instant),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "encounter", Period::Month, &columns)
+    Shape::new((FINDINGS, Protection::Row), "encounter", Period::Month, &columns)
 }
 
 /// The time in one place of a stay.
@@ -94,7 +100,7 @@ pub fn stay() -> Shape {
         ("end_at", Instant),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "stay", Period::Month, &columns)
+    Shape::new((FINDINGS, Protection::Row), "stay", Period::Month, &columns)
 }
 
 /// A value that was measured or stated.
@@ -121,7 +127,7 @@ pub fn observation() -> Shape {
         ("unit_of_care", Text),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "observation", Period::Day, &columns)
+    Shape::new((FINDINGS, Protection::Row), "observation", Period::Day, &columns)
 }
 
 /// A value of an Observation that names a device and no patient. It is not in `observation`, which
@@ -146,7 +152,7 @@ pub fn score() -> Shape {
         ("is_complete", Flag),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "fact_score", Period::Day, &columns)
+    Shape::new((FINDINGS, Protection::Record), "fact_score", Period::Day, &columns)
 }
 
 /// What a learned model on trial said of somebody in a bed, with the values that it was made from.
@@ -164,7 +170,7 @@ pub fn model_result() -> Shape {
         ("features", Text),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "model_result", Period::Day, &columns)
+    Shape::new((FINDINGS, Protection::Record), "model_result", Period::Day, &columns)
 }
 
 /// An alert, as it stands.
@@ -189,7 +195,7 @@ pub fn alert() -> Shape {
         ("calls", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new(FINDINGS, "fact_alert", Period::Month, &columns)
+    Shape::new((FINDINGS, Protection::Record), "fact_alert", Period::Month, &columns)
 }
 
 /// How full a ward was at a full hour.
@@ -203,7 +209,7 @@ pub fn census_hour() -> Shape {
         ("beds", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new(OPERATIONS, "fact_census_hour", Period::Day, &columns)
+    Shape::new((OPERATIONS, Protection::Public), "fact_census_hour", Period::Day, &columns)
 }
 
 /// A record of the audit log.
@@ -222,7 +228,7 @@ pub fn access() -> Shape {
         ("place", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new(ACCESSES, "access", Period::Day, &columns)
+    Shape::new((ACCESSES, Protection::AuditLog), "access", Period::Day, &columns)
 }
 
 /// A message as it came. The payload is sealed with a key of its patient, which is in the store
@@ -238,7 +244,7 @@ pub fn raw_message() -> Shape {
         ("payload", Bytes),
         ("committed_version", Whole),
     ];
-    Shape::new(RAW, "raw_message", Period::Day, &columns)
+    Shape::new((RAW, Protection::Record), "raw_message", Period::Day, &columns)
 }
 
 /// Which versions of all tables belong together.
@@ -252,7 +258,7 @@ pub fn lake_snapshot() -> Shape {
         ("delta_version", Whole),
         ("rows", Whole),
     ];
-    Shape::new(ABOUT, LAKE_SNAPSHOT, Period::Day, &columns)
+    Shape::new((ABOUT, Protection::Public), LAKE_SNAPSHOT, Period::Day, &columns)
 }
 
 /// All of them but the last.
@@ -272,5 +278,6 @@ pub fn all() -> Vec<Shape> {
         raw_message(),
         model_result(),
         crate::rejected::shape(),
+        privacy::index::shape(),
     ]
 }

@@ -1,11 +1,15 @@
 //! Tables that a definition makes of FHIR resources: those of every lake, and those of the site.
 
+use actors_core::purpose::Needless;
+use actors_patient::{State, Withheld};
+use schema_types::clinical::ResourceKey;
 use schema_types::time::Timestamp;
 use schema_views::view::{self, View, ViewError};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::files::Files;
+use crate::privacy::Protection;
 use crate::rows::Cell;
 use crate::shape::{Column, ColumnKind, Period, Shape};
 use crate::tables::{FINDINGS, OPERATIONS};
@@ -37,6 +41,20 @@ fn kind(column: &view::Column) -> ColumnKind {
         | view::ColumnKind::Time
         | view::ColumnKind::Binary
         | view::ColumnKind::Elements => ColumnKind::Text,
+    }
+}
+
+/// The protection of a view of a resource type. It does not depend on the view's name, because a
+/// site can replace any view.
+fn protection(resource_type: &str) -> Protection {
+    let key = ResourceKey { resource_type: resource_type.to_owned(), id: String::new() };
+    if Withheld::of(&State::default(), &[Needless::Identity.label()]).hides(&key) {
+        Protection::Identifying
+    } else if resource_type == "Group" {
+        // Membership may be the result of a query over labelled data.
+        Protection::Record
+    } else {
+        Protection::Row
     }
 }
 
@@ -84,7 +102,8 @@ impl ViewTable {
         columns.push(Column { name: committed.to_owned(), kind: ColumnKind::Whole });
         let name = format!("view_{}", view.name().unwrap_or(name).to_lowercase());
         let area = if name == ABOUT_NOBODY { OPERATIONS } else { FINDINGS };
-        let shape = Shape { name, area: area.to_owned(), columns, period: Period::Month };
+        let (area, protection) = (area.to_owned(), protection(view.resource()));
+        let shape = Shape { name, area, columns, period: Period::Month, protection };
         Ok(Self { shape, view, digest: Sha256::digest(definition.to_string()).into() })
     }
 

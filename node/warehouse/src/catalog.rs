@@ -9,9 +9,11 @@ use datafusion::error::{DataFusionError, Result};
 use node_lake::delta::read_state;
 use node_lake::error::LakeError;
 use node_lake::files::Files;
+use node_lake::privacy::RowFilter;
 
 use crate::error::WarehouseError;
 use crate::limits::TABLES_HELD_MAX;
+use crate::protected::ProtectedTable;
 use crate::table::LakeTable;
 use crate::versions::{Snapshot, TablePlace};
 
@@ -66,6 +68,7 @@ impl Tables {
 pub(crate) struct LakeSchema {
     pub(crate) tables: Arc<Tables>,
     pub(crate) snapshot: Snapshot,
+    pub(crate) filter: Option<Arc<RowFilter>>,
 }
 
 #[async_trait]
@@ -77,7 +80,8 @@ impl SchemaProvider for LakeSchema {
     async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>> {
         let Some(place) = self.snapshot.tables.get(name) else { return Ok(None) };
         let table = self.tables.table(name, place);
-        Ok(Some(table.map_err(|error| DataFusionError::External(Box::new(error)))?))
+        let table = table.map_err(|error| DataFusionError::External(Box::new(error)))?;
+        Ok(Some(Arc::new(ProtectedTable { table, filter: self.filter.clone() })))
     }
 
     fn table_exist(&self, name: &str) -> bool {

@@ -17,24 +17,34 @@ use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::object_store::local::LocalFileSystem;
-use datafusion::physical_plan::execute_stream;
+use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionConfig;
 use futures::StreamExt;
 use node_env::real::RealDisk;
 use node_lake::files::Files;
 use node_lake::sql::protocol::{Answer, Question};
-use node_lake::tables::POPULATION;
+use node_lake::tables::{POPULATION, PRIVACY};
+use serde_json::Value;
 
 use crate::answer;
 use crate::catalog::{CATALOG, LakeCatalog, LakeSchema, SCHEMA, Tables};
+use crate::disclosed::{Patients, Tracer, patient_key};
 use crate::error::WarehouseError;
-use crate::grouped::Groups;
+use crate::grouped::{Groups, Histories};
 use crate::limits::{ROWS_MAX, SECONDS_MAX};
 use crate::table::STORE;
 use crate::text;
 use crate::versions;
 
 const BYTES_PER_MB: usize = 1024 * 1024;
+/// Replaces a message that may contain patient data.
+const UNSUITABLE: &str = "a value does not allow what is asked of it";
+/// More specific replacements, by words of the message.
+const FAILURES: [(&str, &str); 3] = [
+    ("Divide by zero", "division by zero"),
+    ("Cast error", "a value cannot be cast to that type; TRY_CAST returns NULL instead"),
+    ("more than one row", "a scalar subquery returned more than one row"),
+];
 
 /// Answers questions over one lake. Cheap to share.
 #[derive(Debug)]
@@ -42,6 +52,7 @@ pub struct Engine {
     tables: Arc<Tables>,
     runtime: Arc<RuntimeEnv>,
     threads: usize,
+    histories: Histories,
 }
 
 impl Engine {
@@ -61,7 +72,7 @@ impl Engine {
             .build_arc()?;
         runtime.register_object_store(ObjectStoreUrl::parse(STORE)?.as_ref(), Arc::new(store));
         let tables = Arc::new(Tables::new(Files::new(Arc::new(RealDisk), lake)));
-        Ok(Self { tables, runtime, threads: threads.max(1) })
+        Ok(Self { tables, runtime, threads: threads.max(1), histories: Histories::default() })
     }
 
     /// Answers a question. What is dropped on the way stops working.
@@ -77,8 +88,7 @@ impl Engine {
         answer.map_err(|error| {
             // What the engine says of a failure can be a value of somebody.
             if is_grouped && matches!(error, WarehouseError::Failed(_)) {
-                let reason = "a value does not allow what is asked of it";
-                return WarehouseError::Failed(reason.to_owned());
+                return WarehouseError::Failed(UNSUITABLE.to_owned());
             }
             error
         })
@@ -86,9 +96,9 @@ impl Engine {
 
     async fn answer(&self, question: &Question) -> Result<Answer, WarehouseError> {
         let mut snapshot = versions::snapshot(self.tables.lake(), question.version)?;
-        snapshot
-            .tables
-            .retain(|_, place| !question.hidden_areas.iter().any(|hidden| hidden == place.area()));
+        snapshot.tables.retain(|_, place| {
+            place.area() != PRIVACY && !question.hidden_areas.iter().any(|one| one == place.area())
+        });
         let version = snapshot.version;
         let names: Vec<String> = snapshot.tables.keys().cloned().collect();
         // Known birth dates and addresses would lead to one person by the difference of two groups.
@@ -97,43 +107,44 @@ impl Engine {
         let withheld: Vec<String> =
             withheld.filter(|_| is_nameless).map(|(name, _)| name.clone()).collect();
         let mut incomplete_tables = snapshot.incomplete(self.tables.lake())?;
-        let schema = LakeSchema { tables: Arc::clone(&self.tables), snapshot };
+        let filter = question.filter.clone().map(Arc::from);
+        let schema = LakeSchema { tables: Arc::clone(&self.tables), snapshot, filter };
         let state = self.session(schema);
         let plan = text::plan(&state, &question.query, (&names, &withheld)).await?;
         let scanned = scanned_tables(&plan)?;
         incomplete_tables.retain(|table| scanned.contains(table));
+        let is_confidential = question.filter.is_some() && reads_patients(&plan)?;
+        let (width, patients) = (plan.schema().fields().len(), Patients::default());
         let (plan, left_out) = match question.people_a_group_min {
             Some(people_min) => {
-                let groups = Groups::new(people_min);
+                let groups = Groups::new(people_min, self.histories.of(&question.principal));
                 let plan = groups.judge(analyzed(&state, plan)?)?;
-                (plan, Some(groups.left_out()))
+                (state.create_physical_plan(&plan).await?, Some(groups.left_out()))
             }
-            None => (plan, None),
+            None if is_confidential => (traced(&state, plan, &patients).await?, None),
+            None => (state.create_physical_plan(&plan).await?, None),
         };
-        let plan = state.create_physical_plan(&plan).await?;
-        let columns = answer::columns(&plan.schema());
-        let mut batches = execute_stream(plan, state.task_ctx())?;
+        let mut columns = answer::columns(&plan.schema());
+        columns.truncate(width);
         let rows_max = question.rows_max.min(ROWS_MAX);
-        let (mut rows, mut is_cut) = (Vec::new(), false);
-        while let Some(batch) = batches.next().await {
-            let batch = batch?;
-            let room = rows_max - rows.len();
-            is_cut = batch.num_rows() > room;
-            let shown = batch.slice(0, batch.num_rows().min(room));
-            rows.extend(answer::rows(&shown).map_err(DataFusionError::from)?);
-            if is_cut {
-                break;
+        let collected = collect(plan, &state, (width, rows_max), &patients).await;
+        let (rows, is_cut) = collected.map_err(|error| match WarehouseError::from(error) {
+            // The message can quote a value, which would be disclosed without an audit record.
+            WarehouseError::Failed(reason) if is_confidential => {
+                let kind = FAILURES.iter().find(|(words, _)| reason.contains(words));
+                WarehouseError::Failed(kind.map_or(UNSUITABLE, |(_, kind)| kind).to_owned())
             }
-        }
-        let groups_left_out = left_out.map_or(0, |left_out| left_out.load(Ordering::Relaxed));
+            other => other,
+        })?;
         Ok(Answer {
             id: question.id,
             columns,
             rows,
             version,
             is_cut,
-            groups_left_out,
+            groups_left_out: left_out.map_or(0, |left_out| left_out.load(Ordering::Relaxed)),
             incomplete_tables,
+            patients: patients.take(),
         })
     }
 
@@ -156,6 +167,55 @@ impl Engine {
         state.catalog_list().register_catalog(CATALOG.to_owned(), Arc::new(catalog));
         state
     }
+}
+
+/// A plan that also finds the patients whose data it returns.
+async fn traced(
+    state: &SessionState,
+    plan: LogicalPlan,
+    patients: &Patients,
+) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
+    let plan = analyzed(state, plan)?;
+    let exact = Tracer::new(patients.clone()).carry_keys(&plan).ok();
+    if let Some(exact) = exact
+        && let Ok(exact) = state.create_physical_plan(&exact).await
+    {
+        return Ok(exact);
+    }
+    let plan = Tracer::new(patients.clone()).record_at_tables(plan)?;
+    state.create_physical_plan(&plan).await
+}
+
+/// The first `width` columns of at most `rows_max` rows, and whether there are more rows. Further
+/// columns contain the keys of the patients of each row.
+async fn collect(
+    plan: Arc<dyn ExecutionPlan>,
+    state: &SessionState,
+    (width, rows_max): (usize, usize),
+    patients: &Patients,
+) -> Result<(Vec<Vec<Value>>, bool), DataFusionError> {
+    let (mut batches, mut rows) = (execute_stream(plan, state.task_ctx())?, Vec::new());
+    let columns: Vec<usize> = (0..width).collect();
+    while let Some(batch) = batches.next().await {
+        let (batch, room) = (batch?, rows_max - rows.len());
+        let shown = batch.slice(0, batch.num_rows().min(room));
+        patients.add(shown.columns().get(width..).unwrap_or_default())?;
+        rows.extend(answer::rows(&shown.project(&columns)?)?);
+        if batch.num_rows() > room {
+            return Ok((rows, true));
+        }
+    }
+    Ok((rows, false))
+}
+
+/// Whether a plan reads a table about patients.
+fn reads_patients(plan: &LogicalPlan) -> Result<bool, DataFusionError> {
+    let mut is_found = false;
+    plan.apply_with_subqueries(|node| {
+        is_found |= patient_key(node)?.is_some();
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(is_found)
 }
 
 /// The names of the tables that a plan reads.

@@ -11,12 +11,13 @@
     reason = "plans of kinds that are not known are refused"
 )]
 
+mod differences;
 mod enough;
 mod facts;
 mod groups;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -31,9 +32,13 @@ use datafusion::logical_expr::{Expr, JoinType, Operator};
 use node_lake::shape::PATIENT_KEY;
 use node_lake::tables::RECORD_KEY;
 
+use self::differences::History;
 use self::facts::{Facts, Part, bare};
 use crate::error::WarehouseError;
-use crate::table::LakeTable;
+use crate::protected::ProtectedTable;
+
+pub(crate) use self::differences::Histories;
+pub(crate) use self::groups::{COUNTS, MIXES};
 
 /// The table with each record of a person.
 const PERSON: &str = "person";
@@ -54,14 +59,15 @@ fn refused(reason: &str) -> DataFusionError {
 pub(crate) struct Groups {
     people_min: u64,
     left_out: Arc<AtomicU64>,
+    history: Arc<Mutex<History>>,
     /// How many tables were named, for a name of its own for the people of each.
     named: AtomicU64,
 }
 
 impl Groups {
     /// Groups of at least so many people.
-    pub(crate) fn new(people_min: u64) -> Self {
-        Self { people_min, left_out: Arc::default(), named: AtomicU64::default() }
+    pub(crate) fn new(people_min: u64, history: Arc<Mutex<History>>) -> Self {
+        Self { people_min, history, left_out: Arc::default(), named: AtomicU64::default() }
     }
 
     /// How many groups were left out, once the plan has run.
@@ -130,7 +136,8 @@ impl Groups {
 
     fn table(&self, scan: TableScan) -> Result<Part> {
         let provider = source_as_provider(&scan.source)?;
-        let is_about_people = provider.downcast_ref::<LakeTable>().map(LakeTable::is_about_people);
+        let is_about_people =
+            provider.downcast_ref::<ProtectedTable>().map(|one| one.table.is_about_people());
         let has_records = scan.table_name.table() == PERSON;
         let plan = LogicalPlan::TableScan(scan);
         if is_about_people != Some(true) {
@@ -366,6 +373,6 @@ const fn either(a: Facts, b: Facts) -> Facts {
 }
 
 /// The columns of a plan by name.
-fn columns_of(plan: &LogicalPlan) -> Vec<Expr> {
+pub(crate) fn columns_of(plan: &LogicalPlan) -> Vec<Expr> {
     plan.schema().columns().into_iter().map(Expr::Column).collect()
 }

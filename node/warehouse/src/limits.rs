@@ -12,6 +12,10 @@ pub const QUESTIONS_AT_ONCE_MAX: usize = 4;
 pub const QUESTIONS_WAITING_MAX: usize = 64;
 /// People of a group at least, where only groups may be shown and nothing else is said.
 pub const PEOPLE_A_GROUP_MIN: u64 = 5;
+/// Statistics of one caller with which a new one is compared, where only groups may be shown.
+pub const HISTORY_STATISTICS_MAX: usize = 4096;
+/// Callers for whom these are remembered.
+pub const HISTORIES_MAX: usize = 128;
 /// States of tables that are held in memory, so that a question need not read their logs again.
 pub const TABLES_HELD_MAX: usize = 64;
 /// Memory for the working of questions unless the command says otherwise, in megabytes.

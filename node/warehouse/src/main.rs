@@ -8,8 +8,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Parser, Subcommand};
-use node_env::Spawner;
-use node_env::real::ThreadSpawner;
+use node_env::real::{RealClock, RealDisk, ThreadSpawner};
+use node_env::{Clock, Spawner};
+use node_lake::files::Files;
+use node_lake::privacy::index::research_filter;
 use node_lake::sql::protocol::{Question, Reply};
 use node_warehouse::engine::Engine;
 use node_warehouse::limits::{
@@ -19,6 +21,7 @@ use node_warehouse::limits::{
 use node_warehouse::serve::serve;
 use node_warehouse::shown::Form;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use schema_types::time::Timestamp;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
@@ -91,7 +94,8 @@ struct Sql {
     /// Answer with a file for spreadsheets.
     #[arg(long)]
     csv: bool,
-    /// Show only groups of at least five people, as for research.
+    /// As for research: only groups of at least five people, without labelled data and patients who
+    /// refuse research.
     #[arg(long)]
     grouped: bool,
     /// The question, such as: SELECT unit, count(*) FROM stay GROUP BY unit
@@ -199,14 +203,20 @@ async fn ask(engine: &Engine, sql: Sql) -> ExitCode {
     } else {
         Form::Table
     };
+    let lake = Files::new(Arc::new(RealDisk), &sql.work.lake);
+    let now = Timestamp::from_unix_micros(RealClock::new().wall_unix_micros());
+    let filter = match sql.grouped.then(|| research_filter(&lake, now)).transpose() {
+        Ok(filter) => filter.map(Box::new),
+        Err(error) => return failed(&error),
+    };
     let question = Question {
         query: sql.query,
         version: sql.at,
         rows_max: ROWS_MAX,
         seconds_max: SECONDS_MAX,
         people_a_group_min: sql.grouped.then_some(PEOPLE_A_GROUP_MIN),
-        hidden_areas: Vec::new(),
-        id: 0,
+        filter,
+        ..Question::default()
     };
     let answer = match engine.ask(&question).await {
         Ok(answer) => answer,

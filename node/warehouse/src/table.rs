@@ -6,13 +6,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::array::{BooleanArray, Date32Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
-use datafusion::catalog::{Session, TableProvider};
+use datafusion::catalog::Session;
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, DFSchema, ScalarValue, Statistics};
-use datafusion::datasource::TableType;
 use datafusion::datasource::file_format::FileFormat;
 use datafusion::datasource::file_format::parquet::ParquetFormat;
 use datafusion::datasource::listing::PartitionedFile;
@@ -20,13 +18,14 @@ use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, Pa
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use node_lake::delta::TableState;
 use node_lake::delta::action::Add;
 use node_lake::error::LakeError;
+use node_lake::privacy::Protection;
 use node_lake::tables::{ABOUT, OPERATIONS};
 use serde::Deserialize;
 
@@ -42,9 +41,11 @@ const DAYS_TO_1970: i32 = 719_468;
 const TIMES_OF_DAYS: &[(&str, &str)] =
     &[("observation", "effective_at"), ("fact_census_hour", "time"), ("access", "time")];
 
-/// A table at a version.
+/// A table at a version. Queries reach it only through `ProtectedTable`.
 pub(crate) struct LakeTable {
-    name: String,
+    pub(crate) name: String,
+    /// `None` if its log declares none.
+    pub(crate) protection: Option<Protection>,
     place: TablePlace,
     columns: TableSchema,
     files: Vec<LakeFile>,
@@ -132,7 +133,7 @@ impl LakeTable {
         let columns = TableSchema::builder(Arc::new(Schema::new(columns)))
             .with_table_partition_cols(folders)
             .build();
-        Ok(Self { name: name.to_owned(), place, columns, files })
+        Ok(Self { name: name.to_owned(), protection: Protection::of(state), place, columns, files })
     }
 
     /// Whether its rows are about single people.
@@ -151,7 +152,7 @@ impl LakeTable {
     }
 
     /// Whether the day alone decides.
-    fn is_about_days(&self, filter: &Expr) -> bool {
+    pub(crate) fn is_about_days(&self, filter: &Expr) -> bool {
         let columns = filter.column_refs();
         self.has_days()
             && !columns.is_empty()
@@ -206,7 +207,7 @@ impl LakeTable {
 }
 
 /// Columns without the name that a question gives their table.
-fn unqualified(filter: Expr) -> Result<Expr> {
+pub(crate) fn unqualified(filter: Expr) -> Result<Expr> {
     use datafusion::common::tree_node::{Transformed, TreeNode};
     let plain = filter.transform(|expression| match expression {
         Expr::Column(column) => {
@@ -217,28 +218,13 @@ fn unqualified(filter: Expr) -> Result<Expr> {
     Ok(plain?.data)
 }
 
-#[async_trait]
-impl TableProvider for LakeTable {
-    fn schema(&self) -> SchemaRef {
+impl LakeTable {
+    pub(crate) fn schema(&self) -> SchemaRef {
         Arc::clone(self.columns.table_schema())
     }
 
-    fn table_type(&self) -> TableType {
-        TableType::Base
-    }
-
-    fn supports_filters_pushdown(
-        &self,
-        filters: &[&Expr],
-    ) -> Result<Vec<TableProviderFilterPushDown>> {
-        let kind = |filter: &&Expr| match self.is_about_days(filter) {
-            true => TableProviderFilterPushDown::Exact,
-            false => TableProviderFilterPushDown::Inexact,
-        };
-        Ok(filters.iter().map(kind).collect())
-    }
-
-    async fn scan(
+    /// Reads all rows of the days that the filters leave.
+    pub(crate) async fn scan(
         &self,
         state: &dyn Session,
         projection: Option<&[usize]>,

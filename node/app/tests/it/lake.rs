@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use actors_patient::command::{Command, Reply};
 use node_app::Node;
@@ -98,5 +99,25 @@ async fn nothing_of_an_erased_patient_is_in_the_lake_key_1() {
         };
         assert!(!SECRETS.iter().any(has), "{}", path.display());
     }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_erasure_reaches_the_lake_of_a_node_that_no_longer_writes_it_key_1() {
+    let world = World::new(53);
+    let node = world.start_with_lake().await.unwrap();
+    fill(&node).await;
+    node.lake().unwrap().refresh().await.unwrap();
+    let people = rows(&world, "people/patient");
+    node.stop().await;
+    let node = world.start().await.unwrap();
+    ask(&node, Command::Erase).await.unwrap();
+    let mut ticks = tokio::time::interval(Duration::from_millis(50));
+    let erased = async {
+        while rows(&world, "people/patient") == people {
+            ticks.tick().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), erased).await.unwrap();
     node.stop().await;
 }

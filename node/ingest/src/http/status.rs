@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use axum::Router;
+use futures::future::BoxFuture;
+use schema_api::patient::UnreachedPlace;
+use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use tokio::sync::watch;
 
@@ -13,6 +16,12 @@ use crate::http::request::RequestHead;
 use crate::mllp::Counters;
 use crate::operations::ClusterOperations;
 use crate::reconcile::Job;
+
+/// Patient data that another crate derives from the records and keeps outside the store.
+pub trait DerivedCopy: Send + Sync {
+    /// Removes a patient whose record was erased, and returns the places that it did not reach.
+    fn erase<'a>(&'a self, patient: &'a EntityId) -> BoxFuture<'a, Vec<UnreachedPlace>>;
+}
 
 /// The address of a node as a client knows it, without a slash at the end.
 pub type OwnUrl = Arc<dyn Fn(&RequestHead) -> String + Send + Sync>;
@@ -78,6 +87,8 @@ pub struct NodeStatus {
     pub import_folder: Option<ImportFolder>,
     /// Paths beside those of this crate.
     pub more_paths: Vec<MorePaths>,
+    /// The copies that an erasure must reach too.
+    pub derived_copies: Vec<Arc<dyn DerivedCopy>>,
     /// Reconciles derived data with the journal.
     pub reconciliation: Job,
     /// Why the node takes no work; `None` when it does.
@@ -102,6 +113,7 @@ impl NodeStatus {
             has_pager: false,
             import_folder: None,
             more_paths: Vec::new(),
+            derived_copies: Vec::new(),
             reconciliation: Job::default(),
             waits_for: Arc::new(watch::Sender::new(None)),
         }

@@ -32,7 +32,7 @@ pub(super) struct News {
 }
 
 /// The number of records in the audit log of each shard.
-pub(super) async fn log_ends(snapshot: &dyn Snapshot) -> Result<BTreeMap<u16, u64>, SubmitError> {
+pub(crate) async fn log_ends(snapshot: &dyn Snapshot) -> Result<BTreeMap<u16, u64>, SubmitError> {
     let mut ends = BTreeMap::new();
     for shard in trail::shards(snapshot).await? {
         let head = trail::newest_head(snapshot, shard).await?;

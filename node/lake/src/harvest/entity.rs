@@ -30,6 +30,8 @@ pub(super) type JournalPart = (u64, u64);
 #[derive(Default)]
 struct Stale {
     is_person: bool,
+    /// Whether consents or labels may have changed, or the record is new.
+    is_access: bool,
     stays: BTreeSet<String>,
     /// Ids of Encounter resources that were replaced or deleted.
     encounters: BTreeSet<String>,
@@ -52,6 +54,7 @@ impl Stale {
             }
             PatientEvent::CorrectionRecorded { correction, identity } => {
                 self.is_person |= identity.is_some();
+                self.is_access = true;
                 self.stays.extend(correction.encounters.iter().map(|id| id.as_str().to_owned()));
             }
             PatientEvent::AlertRaised { alert } => {
@@ -72,17 +75,20 @@ impl Stale {
             | PatientEvent::DeviceAssociated { .. }
             | PatientEvent::DeviceDissociated { .. }
             | PatientEvent::ContributionReceived { .. }
-            | PatientEvent::PartsReceived { .. }
-            | PatientEvent::MonitoringStated { .. }
-            | PatientEvent::ResourceMarked { .. } => {}
+            | PatientEvent::MonitoringStated { .. } => {}
+            PatientEvent::PartsReceived { .. } | PatientEvent::ResourceMarked { .. } => {
+                self.is_access = true;
+            }
         }
     }
 
+    /// Whether the row in `patient_access` may have changed.
+    fn affects_access(&self) -> bool {
+        self.is_access || self.is_person || !self.stays.is_empty() || !self.encounters.is_empty()
+    }
+
     fn is_nothing(&self) -> bool {
-        !self.is_person
-            && self.stays.is_empty()
-            && self.encounters.is_empty()
-            && self.alerts.is_empty()
+        !self.affects_access() && self.alerts.is_empty()
     }
 }
 
@@ -126,7 +132,7 @@ impl Harvester {
         while let Some(page) = reader.next_page::<Patient>(snapshot).await? {
             rows.extend(page);
         }
-        let mut stale = Stale::default();
+        let mut stale = Stale { is_access: part.0 <= 1, ..Stale::default() };
         rows.iter().flat_map(|row| &row.events).for_each(|event| stale.take(event));
         let known = self.whereabouts.get(patient).cloned().filter(|_| stale.is_nothing());
         let (whereabouts, state) = match known {
@@ -165,6 +171,9 @@ impl Harvester {
             }
         }
         if let Some(loaded) = state {
+            if stale.affects_access() {
+                writer.access((patient, &loaded.state), loaded.sequence)?;
+            }
             let known = (&loaded.state, &joined);
             tell_stale(&mut writer, patient, known, (&stale, loaded.sequence));
             for (alert, order) in alerts::evicted(snapshot, (patient, &loaded.state), &rows).await?

@@ -3,9 +3,13 @@
 
 use std::sync::Arc;
 
+use actors_runtime::{SubmitError, secrets};
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, sign};
+use node_ingest::gateway::Gateway;
 use schema_types::ids::EntityId;
 
+/// The name of the secret with which an organisation makes the names in its lake.
+const SECRET: &str = "lake";
 /// Bytes of a key of a person that are shown.
 const SHOWN_BYTES: usize = 12;
 
@@ -38,6 +42,12 @@ impl std::fmt::Debug for Names {
 impl Names {
     pub(crate) fn new(secret: &[u8]) -> Self {
         Self(Key::new(HMAC_SHA256, secret))
+    }
+
+    /// The names of an organisation's lake.
+    pub(crate) async fn of(gateway: &Gateway) -> Result<Self, SubmitError> {
+        let secret = secrets::shared(&gateway.runtime, &*gateway.rng, (&gateway.tenant, SECRET));
+        Ok(Self::new(&secret.await?))
     }
 
     fn digest(&self, parts: &[&str]) -> [u8; 32] {
@@ -73,6 +83,11 @@ impl Names {
     /// The key under which a person, a device or a stay is known.
     pub(crate) fn key(&self, parts: &[&str]) -> Arc<str> {
         hex::encode(&self.digest(parts)[..SHOWN_BYTES]).into()
+    }
+
+    /// The key of a stay of the patient with a key.
+    pub(crate) fn encounter(&self, patient: &str, encounter: &str) -> Arc<str> {
+        self.key(&[patient, "encounter", encounter])
     }
 
     pub(crate) fn entity(&self, entity: &EntityId) -> Arc<str> {

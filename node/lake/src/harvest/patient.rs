@@ -21,7 +21,9 @@ use super::places::{Whereabouts, is_deleted, visits};
 use super::population::{birth_day, postal_code};
 use super::records::Joined;
 use super::revision::Revision;
+use crate::error::LakeError;
 use crate::limits::JOINED_RECORDS_MAX;
+use crate::privacy::index::{self, PATIENT_ACCESS};
 use crate::rejected::{LAKE_ERROR, Rejection, Source};
 use crate::rows::{Cell, Day, Row};
 use crate::table::TableChange;
@@ -145,7 +147,18 @@ impl Writer<'_> {
 
     /// The key under which a stay is known.
     fn encounter_key(&self, encounter: &str) -> Arc<str> {
-        self.names.key(&[&self.whereabouts.patient, "encounter", encounter])
+        self.names.encounter(&self.whereabouts.patient, encounter)
+    }
+
+    /// What the access decision for the record depends on.
+    pub(crate) fn access(
+        &mut self,
+        (patient, state): (&EntityId, &PatientState),
+        order: u64,
+    ) -> Result<(), LakeError> {
+        let (key, cells) = (self.row_key(&["access"]), index::cells(self.names, patient, state)?);
+        self.push(PATIENT_ACCESS, (Day::default(), key, order), cells);
+        Ok(())
     }
 
     /// The person.

@@ -14,6 +14,8 @@ pub const ANSWER_ROWS_MAX: usize = 50_000;
 pub const ANSWER_SECONDS_MAX: u64 = 60;
 /// People of a group at least, where only groups may be shown.
 pub const PEOPLE_A_GROUP_MIN: u64 = 5;
+/// Records with consents or labels that are read at a time for one query.
+pub const DECISIONS_AT_ONCE_MAX: usize = 32;
 /// Bytes of a question in its audit record.
 pub const AUDIT_TEXT_BYTES_MAX: usize = 1_024;
 

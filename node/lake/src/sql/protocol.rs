@@ -2,9 +2,13 @@
 //! questions on its standard input, answers on its standard output, in the order in which they are
 //! done.
 
+use std::collections::BTreeSet;
+
 use schema_types::error_code::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use crate::privacy::RowFilter;
 
 /// A line to the program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -37,6 +41,12 @@ pub struct Question {
     /// Only groups may be shown, each of so many people at least; `None`: rows too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub people_a_group_min: Option<u64>,
+    /// The rows that the caller may see. `None` is for those who can read the files themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<Box<RowFilter>>,
+    /// The caller. Grouped results are compared with this caller's earlier ones.
+    #[serde(default)]
+    pub principal: String,
 }
 
 /// A line of the program.
@@ -67,6 +77,9 @@ pub struct Answer {
     /// Tables of the query that lack rows according to `lake_error`.
     #[serde(default)]
     pub incomplete_tables: Vec<String>,
+    /// The keys of the patients whose data the rows disclose, if the query had a filter.
+    #[serde(default)]
+    pub patients: BTreeSet<String>,
 }
 
 /// A column of an answer.

@@ -102,14 +102,12 @@ impl Warehouse {
         Self { program, freshener, talk: tokio::sync::Mutex::default(), next: AtomicU64::new(1) }
     }
 
-    /// Answers a question, with all that was acknowledged before it unless it names a version.
-    /// Gives also whether the lake has all of that yet. One that is dropped is cancelled.
+    /// Answers a query. One that is dropped is cancelled.
     ///
     /// # Errors
     /// [`AskError`].
-    pub async fn ask(&self, mut question: Question) -> Result<(Answer, bool), AskError> {
+    pub(crate) async fn ask(&self, mut question: Question) -> Result<Answer, AskError> {
         let talk = self.talk().await?;
-        let is_fresh = question.version.is_some() || self.refresh().await;
         question.id = self.next.fetch_add(1, Ordering::Relaxed);
         let patience = Duration::from_secs(question.seconds_max)
             .saturating_add(Duration::from_millis(REPLY_GRACE_MS));
@@ -123,18 +121,19 @@ impl Warehouse {
         let reply = tokio::time::timeout(patience, told).await.map_err(|_| AskError::Silent)?;
         drop(asked);
         match reply.map_err(|_| AskError::Ended)? {
-            Reply::Answer(answer) => Ok((answer, is_fresh)),
+            Reply::Answer(answer) => Ok(answer),
             Reply::Refused(refusal) => {
                 Err(AskError::Refused { code: refusal.code, message: refusal.message })
             }
         }
     }
 
-    /// Whether the lake has all that was acknowledged until now. A lake that is being made is not
-    /// waited for.
-    async fn refresh(&self) -> bool {
+    /// Starts the program, and waits for the lake to contain every acknowledged write. Returns that
+    /// version, or `None` if the lake does not catch up in time.
+    pub(crate) async fn refresh(&self) -> Result<Option<i64>, AskError> {
+        self.talk().await?;
         let wait = Duration::from_millis(FRESH_WAIT_MS);
-        matches!(tokio::time::timeout(wait, self.freshener.refresh()).await, Ok(Ok(_)))
+        Ok(tokio::time::timeout(wait, self.freshener.refresh()).await.ok().and_then(Result::ok))
     }
 
     async fn talk(&self) -> Result<Talk, AskError> {

@@ -30,7 +30,12 @@ fn row(key: i64, patient: &str) -> Row {
 
 fn open(files: Files, seed: u64) -> Lake {
     let columns = [("text", ColumnKind::Text)];
-    let shape = Shape::new("findings", "things", Period::Day, &columns);
+    let shape = Shape::new(
+        ("findings", node_lake::privacy::Protection::Row),
+        "things",
+        Period::Day,
+        &columns,
+    );
     Lake::open(files, vec![shape], (&SeededRng::new(seed), at(0)), 24).unwrap()
 }
 

@@ -4,6 +4,7 @@
 
 mod complete;
 mod copy;
+mod privacy;
 mod reconcile;
 mod research;
 mod tables;

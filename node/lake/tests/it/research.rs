@@ -83,7 +83,7 @@ fn all(
     name: &str,
     period: node_lake::shape::Period,
 ) -> Vec<arrow_array::RecordBatch> {
-    let shape = Shape { period, ..Shape::new("findings", name, period, &[]) };
+    let shape = Shape::new(("findings", node_lake::privacy::Protection::Row), name, period, &[]);
     let columns = ["patient_key", "effective_at", "code", "unit", "birth_year", "sex", "value"];
     since(&files(folder), &shape, (Day(0), &columns)).unwrap()
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use node_env::real::RealDisk;
 use node_lake::delta::read_state;
 use node_lake::files::Files;
+use node_lake::privacy::Protection;
 use node_lake::rows::{Cell, Day, Row};
 use node_lake::shape::{ColumnKind, Period, Shape};
 use node_lake::table::{BatchMark, Table, TableChange};
@@ -16,7 +17,7 @@ const MINUTE_MS: i64 = 60_000;
 
 fn shape() -> Shape {
     let columns = [("text", ColumnKind::Text), ("number", ColumnKind::Number)];
-    Shape::new("findings", "things", Period::Day, &columns)
+    Shape::new(("findings", Protection::Row), "things", Period::Day, &columns)
 }
 
 fn open(folder: &Path) -> Table {

@@ -362,6 +362,7 @@ impl ServeConfig {
         config.imaging = Some(self.imaging.config()?);
         config.object_store = self.object_store.config(self.insecure_dev)?;
         config.lake = self.lake.config(self.insecure_dev)?;
+        config.dormant_lake = config.lake.is_none().then_some(self.lake.settings()?);
         config.paging = self.paging.config(self.insecure_dev)?;
         (config.ingest.hooks, config.hooks_tls) = self.subscriptions.config()?;
         (config.ingest.receivers, config.receivers_tls) = outbound::config(&self.outbound)?;

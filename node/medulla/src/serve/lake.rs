@@ -71,9 +71,14 @@ impl LakeSection {
                 return Err(Failure::usage(format!("[lake] write = {other:?}: {known}")));
             }
         };
+        Ok(is_written.then_some(self.settings()?))
+    }
+
+    /// The settings, whether or not the lake is written.
+    pub(crate) fn settings(&self) -> Result<LakeConfig, Failure> {
         let (folder, bucket) = folder_or_bucket("[lake] folder", &self.folder)?;
         let running = std::env::current_exe().ok();
-        let lake = LakeConfig {
+        Ok(LakeConfig {
             folder,
             bucket,
             views: folder_only("[lake] views", &self.views)?,
@@ -86,7 +91,6 @@ impl LakeSection {
             ),
             memory_mb: self.sql_memory_mb,
             threads: self.sql_threads,
-        };
-        Ok(is_written.then_some(lake))
+        })
     }
 }

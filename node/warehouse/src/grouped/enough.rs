@@ -1,8 +1,8 @@
 //! Leaves out groups of too few people, and counts them.
 
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use datafusion::arrow::array::{Array, AsArray, BooleanArray};
 use datafusion::arrow::datatypes::{DataType, Int64Type};
@@ -11,19 +11,29 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDFImpl, Signature, Volatility,
 };
 
-/// Whether a group is of enough people, and so is each of its values; of nobody is fine for a
-/// value.
+use super::differences::{History, Sketch};
+
+/// Whether a group may be shown. The first argument is the number of its people, which must be
+/// large enough. Other numbers must be large enough or 0, and the history must admit the sketches.
 #[derive(Debug)]
 pub(super) struct EnoughPeople {
     people_min: i64,
     left_out: Arc<AtomicU64>,
+    history: Arc<Mutex<History>>,
+    /// For each sketch, the sum over the groups shown so far.
+    totals: Mutex<Vec<Sketch>>,
     signature: Signature,
 }
 
 impl EnoughPeople {
-    pub(super) fn new(people_min: i64, left_out: Arc<AtomicU64>) -> Self {
+    pub(super) fn new(
+        people_min: i64,
+        left_out: Arc<AtomicU64>,
+        history: Arc<Mutex<History>>,
+    ) -> Self {
         // It counts, and so it is never computed twice or ahead.
-        Self { people_min, left_out, signature: Signature::variadic_any(Volatility::Volatile) }
+        let signature = Signature::variadic_any(Volatility::Volatile);
+        Self { people_min, left_out, history, totals: Mutex::default(), signature }
     }
 }
 
@@ -55,7 +65,9 @@ impl ScalarUDFImpl for EnoughPeople {
     }
 
     fn invoke_with_args(&self, asked: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let counts = ColumnarValue::values_to_arrays(&asked.args)?;
+        let arguments = ColumnarValue::values_to_arrays(&asked.args)?;
+        let (sketches, counts): (Vec<_>, Vec<_>) =
+            arguments.iter().partition(|one| *one.data_type() == DataType::Utf8View);
         let counts: Option<Vec<_>> =
             counts.iter().map(|one| one.as_primitive_opt::<Int64Type>()).collect();
         let no_counts = || DataFusionError::Plan("people are counted in whole numbers".into());
@@ -66,7 +78,18 @@ impl ScalarUDFImpl for EnoughPeople {
             people.next().is_some_and(|all| all >= self.people_min)
                 && people.all(|of_value| of_value == 0 || of_value >= self.people_min)
         };
-        let kept: BooleanArray = (0..rows).map(|at| Some(is_enough(at))).collect();
+        let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut totals = self.totals.lock().unwrap_or_else(PoisonError::into_inner);
+        let people_min = usize::try_from(self.people_min).unwrap_or(usize::MAX);
+        let mut is_admitted = |at: usize| {
+            let group = sketches.iter().map(|one| Sketch::parse(one.as_string_view().value(at)));
+            history.admit(&group.collect::<Vec<_>>(), &mut totals, people_min)
+        };
+        let kept: BooleanArray =
+            (0..rows).map(|at| Some(is_enough(at) && is_admitted(at))).collect();
+        for total in &*totals {
+            history.remember(total);
+        }
         let left_out = u64::try_from(rows - kept.true_count()).unwrap_or_default();
         self.left_out.fetch_add(left_out, Ordering::Relaxed);
         Ok(ColumnarValue::Array(Arc::new(kept)))

@@ -1,5 +1,6 @@
 //! Where rows about people become groups.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::Column;
@@ -10,14 +11,16 @@ use datafusion::logical_expr::logical_plan::{Aggregate, Filter, LogicalPlan, Pro
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, when};
 
+use super::differences::Sketch;
 use super::enough::EnoughPeople;
 use super::facts::{Facts, Part};
 use super::{Groups, ONLY_GROUPS, columns_of, refused};
+use crate::fold;
 
 /// Functions that count, and so can be given anything.
-const COUNTS: &[&str] = &["count", "approx_distinct"];
+pub(crate) const COUNTS: &[&str] = &["count", "approx_distinct"];
 /// Functions in which no single value shows.
-const MIXES: &[&str] = &[
+pub(crate) const MIXES: &[&str] = &[
     "sum",
     "avg",
     "median",
@@ -61,8 +64,11 @@ impl Groups {
         }
         let mut people = vec![count_distinct(Expr::Column(person.clone()))];
         for value in &values {
-            let behind = behind(&input, value, &person)?;
-            people.extend(behind.filter(|one| !people.contains(one)));
+            for check in checks(&input, value, &person)? {
+                if !people.contains(&check) {
+                    people.push(check);
+                }
+            }
         }
         let (shown, name) = (by.len() + values.len(), |number| format!("__people_{number}"));
         let counts = people.into_iter().enumerate().map(|(at, count)| count.alias(name(at)));
@@ -71,7 +77,8 @@ impl Groups {
         let mut columns = columns_of(&plan);
         let counts = columns.split_off(shown);
         let people_min = i64::try_from(self.people_min).unwrap_or(i64::MAX);
-        let enough = ScalarUDF::from(EnoughPeople::new(people_min, self.left_out()));
+        let enough = EnoughPeople::new(people_min, self.left_out(), Arc::clone(&self.history));
+        let enough = ScalarUDF::from(enough);
         let plan = Filter::try_new(enough.call(counts), Arc::new(plan))?;
         let plan = Projection::try_new(columns, Arc::new(LogicalPlan::Filter(plan)))?;
         Ok(Part::of_groups(LogicalPlan::Projection(plan)))
@@ -114,8 +121,9 @@ fn call(value: &Expr) -> Result<AggregateFunction> {
     }
 }
 
-/// Counts the people behind a value, where it is not of the whole group.
-fn behind(input: &Part, value: &Expr, person: &Column) -> Result<Option<Expr>> {
+/// What decides whether a value may be shown: the number of people behind it, the number of people
+/// that it leaves out of the group, and a sketch of each column that it mixes.
+fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let call = call(value)?;
     let (name, given) = (call.func.name(), &call.params);
     let is_count = COUNTS.contains(&name);
@@ -147,6 +155,19 @@ fn behind(input: &Part, value: &Expr, person: &Column) -> Result<Option<Expr>> {
             conditions.push(argument.clone().is_not_null());
         }
     }
-    let Some(condition) = conjunction(conditions) else { return Ok(None) };
-    Ok(Some(count_distinct(when(condition, Expr::Column(person.clone())).end()?)))
+    let person = || Expr::Column(person.clone());
+    let Some(condition) = conjunction(conditions) else { return Ok(Vec::new()) };
+    let behind = when(condition, person()).end()?;
+    let mut checks = vec![count_distinct(behind.clone())];
+    let computed = given.args.iter().filter(|one| is_count && !input.is_plain(one));
+    let computed = computed.filter(|one| super::bare(one).is_none());
+    let choices = computed.map(|one| one.clone().is_not_null());
+    if let Some(chosen) = conjunction(choices.chain(given.filter.as_deref().cloned())) {
+        checks.push(count_distinct(when(chosen.is_not_true(), person()).end()?));
+    }
+    let mixed = given.args.iter().filter(|_| !is_count).flat_map(Expr::column_refs);
+    for column in mixed.collect::<BTreeSet<_>>() {
+        checks.push(fold::call(Sketch::EMPTY, vec![behind.clone(), Expr::Column(column.clone())]));
+    }
+    Ok(checks)
 }

@@ -1,6 +1,7 @@
 //! Questions for which only groups of enough people are shown, and ways around that.
 
 use node_lake::sql::protocol::{Answer, Question};
+use node_warehouse::engine::Engine;
 use node_warehouse::error::WarehouseError;
 use schema_types::error_code::ErrorCode;
 use serde_json::json;
@@ -140,4 +141,44 @@ async fn a_failure_tells_no_value() {
     let query = "SELECT CAST(value_text AS BIGINT), count(*) FROM observation GROUP BY 1";
     let error = research(&lake, query).await.unwrap_err().to_string();
     assert!(!error.contains("seen by"), "{error}");
+}
+
+#[tokio::test]
+async fn a_difference_within_one_query_reveals_nobody() {
+    let lake = filled();
+    for query in [
+        "SELECT sum(value) - sum(value) FILTER (WHERE value < 100) FROM observation",
+        "SELECT count(*) - count(*) FILTER (WHERE unit = 'A') FROM stay",
+        "SELECT count(*) - count(CASE WHEN unit = 'A' THEN 1 END) FROM stay",
+        "SELECT (SELECT sum(value) FROM observation) \
+         - (SELECT sum(value * 2) / 2 FROM observation WHERE value < 100)",
+        "SELECT a.s - b.s FROM (SELECT sum(value) AS s FROM observation) a, \
+         (SELECT avg(value) * count(*) AS s FROM observation WHERE value <> 63) b",
+    ] {
+        let answer = research(&lake, query).await.unwrap();
+        assert!(answer.rows.iter().all(|row| row[0].is_null()), "{query}: {:?}", answer.rows);
+        assert!(answer.groups_left_out >= 1, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn a_difference_between_queries_reveals_nobody() {
+    let lake = filled();
+    let engine = Engine::open(lake.path(), 256, 2).unwrap();
+    let is_shown = async |principal: &str, query: &str, version| {
+        let (principal, people_a_group_min) = (principal.to_owned(), Some(5));
+        let asked = Question { principal, people_a_group_min, version, ..question(query) };
+        !engine.ask(&asked).await.unwrap().rows.is_empty()
+    };
+    let all = "SELECT sum(value) FROM observation";
+    let most = "SELECT avg(value + 1) FROM observation WHERE value < 100";
+    assert!(is_shown("ada", all, None).await);
+    assert!(is_shown("ada", all, None).await, "a repeated query says nothing new");
+    assert!(!is_shown("ada", most, None).await);
+    assert!(!is_shown("ada", all, Some(100)).await, "one value came after that version");
+    let wards = "SELECT unit_of_care, sum(value) FROM observation GROUP BY 1";
+    assert!(!is_shown("ada", wards, None).await, "the rest would be the two people of ward B");
+    let stays = "SELECT avg(date_part('epoch', end_at)) FROM stay";
+    assert!(is_shown("ada", stays, None).await, "other values of the same people");
+    assert!(is_shown("eve", most, None).await);
 }

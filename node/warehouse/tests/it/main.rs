@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
 
+mod access;
 mod corpus;
 mod grouped;
 mod measures;

@@ -33,6 +33,7 @@ use tower::ServiceExt;
 pub(crate) struct Node {
     pub(crate) gateway: Gateway,
     pub(crate) router: Router,
+    pub(crate) status: NodeStatus,
     _folder: TempDir,
 }
 
@@ -68,8 +69,8 @@ impl Node {
         let warehouse = Arc::new(Warehouse::new(program, fresh));
         let mut status = NodeStatus::new("test".to_owned(), gateway.runtime.now());
         status.more_paths.push(paths(warehouse, places, gateway.tenant.clone()));
-        let router = router(gateway.clone(), status);
-        Self { gateway, router, _folder: folder }
+        let router = router(gateway.clone(), status.clone());
+        Self { gateway, router, status, _folder: folder }
     }
 
     pub(crate) async fn send(

@@ -1,6 +1,6 @@
 //! Who may ask the lake over HTTP, and the record of it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use actors_core::purpose::{self, Needless};
 use axum::body::Body;
@@ -10,16 +10,19 @@ use node_ingest::error::ApiError;
 use node_ingest::gateway::{Caller, Gateway};
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{CommandId, SourceId};
+use schema_types::ids::{CommandId, EntityId, SourceId};
 use serde::Serialize;
 
 use crate::day::web::CountedDay;
 use crate::harvest::Places;
+use crate::privacy::index::Index;
 use crate::sql::warehouse::Warehouse;
 use crate::tables::{ACCESSES, PEOPLE};
 
 /// The desk at which policies let somebody ask over all patients.
 const DESK: &str = "query";
+/// The desk of the role `researcher`: aggregates of de-identified data, and no live queries.
+const RESEARCH_DESK: &str = "research";
 /// The one at which they let somebody see who saw what.
 const AUDIT_DESK: &str = "audit";
 
@@ -30,6 +33,8 @@ pub(crate) struct LakeDesk {
     pub(crate) warehouse: Arc<Warehouse>,
     pub(crate) places: Places,
     pub(crate) counted: Arc<CountedDay>,
+    /// The version of `patient_access` that was read last.
+    pub(crate) index: Arc<Mutex<Option<Arc<Index>>>>,
 }
 
 /// Whether somebody asks for what can do without knowing who people are.
@@ -38,6 +43,16 @@ pub(crate) fn is_nameless(caller: &Caller) -> bool {
 }
 
 impl LakeDesk {
+    /// The desk by which a caller passed [`LakeDesk::check`].
+    pub(crate) fn granted_to(&self, caller: &Caller) -> EntityId {
+        self.gateway.facility(if self.may_read(caller, DESK) { DESK } else { RESEARCH_DESK })
+    }
+
+    /// The entity under which queries are recorded.
+    pub(crate) fn entity(&self) -> EntityId {
+        self.gateway.facility(DESK)
+    }
+
     fn may_read(&self, caller: &Caller, desk: &str) -> bool {
         let entity = self.gateway.facility(desk);
         self.gateway.is_allowed(caller, AuditAction::Read, (&entity, desk))
@@ -53,7 +68,9 @@ impl LakeDesk {
             let reason = "the purpose of use is missing, or does not need findings";
             return Err(ApiError::new(ErrorCode::PurposeRefused, reason));
         }
-        if self.may_read(caller, DESK) {
+        if self.may_read(caller, DESK)
+            || is_nameless(caller) && self.may_read(caller, RESEARCH_DESK)
+        {
             return Ok(());
         }
         Err(ApiError::new(ErrorCode::AccessDenied, "no policy lets you ask over all patients"))
@@ -80,7 +97,7 @@ impl LakeDesk {
             principal: caller.principal.clone(),
             purpose: caller.purpose.clone(),
             action: AuditAction::Read,
-            entity: self.gateway.facility(DESK),
+            entity: self.entity(),
             operation,
             outcome,
             source: SourceId::new("api"),

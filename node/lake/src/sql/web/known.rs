@@ -7,7 +7,7 @@ use node_ingest::error::ApiError;
 use node_ingest::http::RequestHead;
 use schema_api::sql::{SqlColumn, SqlTable, SqlTables};
 
-use super::desk::{LakeDesk, finish};
+use super::desk::{LakeDesk, finish, is_nameless};
 use crate::omop;
 use crate::shape::{ColumnKind, PATIENT_KEY, ROW_KEY, Shape};
 use crate::tables;
@@ -53,7 +53,9 @@ async fn known(desk: &LakeDesk, asked: &RequestHead) -> Result<SqlTables, ApiErr
     });
     let omop = desk.places.has_omop.then(omop::shapes).into_iter().flatten();
     let omop = omop.map(|shape| ("A table of the OMOP common data model".to_owned(), shape));
-    let all = own.chain(made).chain(omop).filter(|(_, shape)| !hidden.contains(&shape.area));
+    let all = own.chain(made).chain(omop).filter(|(_, shape)| {
+        !hidden.contains(&shape.area) && shape.protection.is_available(is_nameless(&asked.caller))
+    });
     let mut tables: Vec<SqlTable> = all.map(|(about, shape)| shown(about, &shape)).collect();
     tables.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(SqlTables { tables })
@@ -86,9 +88,11 @@ mod tests {
 
     #[test]
     fn every_table_says_what_its_rows_are() {
-        for shape in tables::all() {
+        let mut shapes = tables::all();
+        shapes.retain(|shape| shape.protection.is_available(false));
+        for shape in &shapes {
             assert!(ROWS.iter().any(|(name, _)| *name == shape.name), "{}", shape.name);
         }
-        assert_eq!(ROWS.len(), tables::all().len());
+        assert_eq!(ROWS.len(), shapes.len());
     }
 }

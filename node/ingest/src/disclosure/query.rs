@@ -1,0 +1,106 @@
+//! The access decision for queries over all patients.
+//!
+//! Policies may grant a query in two ways. If they let the caller read any patient for the stated
+//! purpose, each patient is judged as in every other interface. If they grant only the query desk,
+//! as for analysts who may not open records, the same check is applied to the desk with the
+//! patient's consents and labels, and a caller with facilities is confined to them.
+
+use actors_core::Entity as _;
+use actors_core::access::{Authority, Facts};
+use actors_core::purpose::Needless;
+use actors_patient::{Patient, State, Withheld};
+use schema_types::ids::EntityId;
+use schema_types::privacy::{ConsentDecision, Provision};
+
+use super::Permit;
+use crate::gateway::{Caller, Gateway};
+
+/// The operation that policies see.
+const OPERATION: &str = "sql";
+
+/// Decides which patients a query may read.
+pub struct QueryAccess {
+    gateway: Gateway,
+    caller: Caller,
+    /// The desk, if it is judged in place of each patient.
+    desk: Option<EntityId>,
+    /// Stands for any patient: policies distinguish patients only by their facts.
+    anyone: EntityId,
+}
+
+impl QueryAccess {
+    /// `facility_sets` are the distinct sets of facilities that patients have.
+    #[must_use]
+    pub fn new(
+        gateway: &Gateway,
+        caller: &Caller,
+        desk: EntityId,
+        facility_sets: &[&[String]],
+    ) -> Self {
+        let anyone = gateway.patient("*");
+        let may_read = |facilities: &&[String]| {
+            let consent = Provision { stance: ConsentDecision::Permit, ..Provision::default() };
+            let (facilities, consents) = (facilities.to_vec(), vec![consent]);
+            let facts = Facts { facilities, consents, ..Facts::default() };
+            gateway.runtime.may_read_by_facts(caller.asking(), (&anyone, facts), OPERATION)
+        };
+        let reads_patients = [own_facilities(caller)].iter().chain(facility_sets).any(may_read);
+        let desk = (!reads_patients).then_some(desk);
+        Self { gateway: gateway.clone(), caller: caller.clone(), desk, anyone }
+    }
+
+    fn decide(&self, patient: &EntityId, facts: Facts) -> bool {
+        let (request, own) = (self.caller.asking(), own_facilities(&self.caller));
+        let is_elsewhere = !own.is_empty()
+            && !facts.facilities.is_empty()
+            && !facts.facilities.iter().any(|facility| own.contains(facility));
+        if self.desk.is_some() && is_elsewhere && !request.is_emergency() {
+            return false;
+        }
+        let judged = (self.desk.as_ref().unwrap_or(patient), facts);
+        self.gateway.runtime.may_read_by_facts(request, judged, OPERATION)
+    }
+
+    /// Whether patients of these facilities may be read if they have no consents and labels.
+    #[must_use]
+    pub fn allows(&self, facilities: &[String]) -> bool {
+        self.decide(&self.anyone, Facts { facilities: facilities.to_vec(), ..Facts::default() })
+    }
+
+    /// Whether data with a label may be read without a patient's consent.
+    pub(crate) fn allows_label(&self, label: &str) -> bool {
+        let (facilities, labels) = (own_facilities(&self.caller).to_vec(), vec![label.to_owned()]);
+        self.decide(&self.anyone, Facts { facilities, labels, ..Facts::default() })
+    }
+
+    /// Decides for a patient who is known to have no consents and labels.
+    #[must_use]
+    pub fn check_unmarked(&self, patient: &EntityId, facilities: &[String]) -> Option<Permit> {
+        let facts = Facts { facilities: facilities.to_vec(), ..Facts::default() };
+        let needless = Needless::of(&self.caller.purpose).map(|one| one.label().to_owned());
+        let labels = needless.into_iter().collect();
+        self.decide(patient, facts).then(|| permit((patient, &State::default()), labels))
+    }
+
+    /// Decides for a patient by the state of the record.
+    #[must_use]
+    pub fn check(&self, patient: &EntityId, state: &State) -> Option<Permit> {
+        if !self.decide(patient, Patient::facts(patient, state)) {
+            return None;
+        }
+        let judged = (self.desk.as_ref().unwrap_or(patient), state);
+        let labels = self.gateway.runtime.withheld_labels::<Patient>(self.caller.asking(), judged);
+        Some(permit((patient, state), labels))
+    }
+}
+
+fn permit((patient, state): (&EntityId, &State), labels: Vec<String>) -> Permit {
+    Permit { patient: patient.clone(), withheld: Withheld::of(state, &labels), labels }
+}
+
+fn own_facilities(caller: &Caller) -> &[String] {
+    match &caller.authority {
+        Authority::Granted(grant) => &grant.facilities,
+        Authority::Internal | Authority::Unproven => &[],
+    }
+}

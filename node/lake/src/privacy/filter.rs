@@ -1,0 +1,170 @@
+//! The rows that a query or a copy may read: the outcome of the access decisions, by lake key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actors_patient::Withheld;
+use actors_patient::evolve::encounter_resource;
+use arrow_array::cast::AsArray as _;
+use arrow_array::types::Int64Type;
+use arrow_array::{Array as _, ArrayRef, BooleanArray, RecordBatch};
+use schema_types::clinical::ResourceKey;
+use schema_types::ids::EntityKind;
+use schema_types::patient::PatientState;
+use serde::{Deserialize, Serialize};
+
+use super::Protection;
+use crate::error::LakeError;
+use crate::harvest::Names;
+use crate::shape::{PATIENT_KEY, ROW_KEY};
+
+const OBSERVATION_ID: &str = "observation_id";
+const ENCOUNTER_KEY: &str = "encounter_key";
+
+/// The withheld parts of one record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Parts {
+    /// Values of `row_key`.
+    pub rows: BTreeSet<i64>,
+    /// Values of `observation_id`.
+    pub observations: BTreeSet<String>,
+    /// Values of `encounter_key`. The values measured during a stay name its ward.
+    pub stays: BTreeSet<String>,
+}
+
+/// What is withheld of one record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Restriction {
+    /// Everything.
+    All,
+    /// These parts, and every row that may depend on them.
+    Parts(Parts),
+}
+
+impl Restriction {
+    /// The effect of withholding security labels from the record with a lake key.
+    pub(crate) fn of_labels(
+        (names, patient): (&Names, &str),
+        state: &PatientState,
+        labels: &[String],
+    ) -> Option<Self> {
+        if labels.is_empty() {
+            return None;
+        }
+        let (withheld, mut parts) = (Withheld::of(state, labels), Parts::default());
+        let mut encounters = BTreeSet::new();
+        let keys = state.marks.keys().filter(|key| withheld.hides(key));
+        for ResourceKey { resource_type, id } in keys {
+            let owner = EntityKind::Patient.name();
+            parts.rows.insert(names.owned_row(patient, &[owner, resource_type, id]));
+            match resource_type.as_str() {
+                "Patient" => return Some(Self::All),
+                "Observation" => {
+                    parts.rows.insert(names.owned_row(patient, &[id]));
+                    parts.observations.insert(id.clone());
+                }
+                "Encounter" => drop(encounters.insert(id.as_str())),
+                _ => {}
+            }
+        }
+        for (id, stay) in &state.encounters {
+            let mut resources = stay.movements.iter().filter_map(encounter_resource);
+            if withheld.hides_stay(id) || resources.any(|one| encounters.contains(one)) {
+                parts.stays.insert(names.encounter(patient, id.as_str()).to_string());
+            }
+        }
+        Some(Self::Parts(parts))
+    }
+}
+
+/// The rows that may be read. The default withholds nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RowFilter {
+    /// If present, the only patients that may be read.
+    pub only: Option<BTreeSet<String>>,
+    /// The patients of whom something is withheld.
+    pub restrictions: BTreeMap<String, Restriction>,
+    /// Whether the purpose of use needs no identities.
+    pub hides_identity: bool,
+}
+
+impl RowFilter {
+    /// The columns that [`RowFilter::mask`] needs, as far as a table has them.
+    pub const COLUMNS: [&str; 4] = [ROW_KEY, PATIENT_KEY, OBSERVATION_ID, ENCOUNTER_KEY];
+
+    /// Whether any row of a table may be withheld.
+    #[must_use]
+    pub fn affects(&self, protection: Protection) -> bool {
+        protection.is_per_patient() && (self.only.is_some() || !self.restrictions.is_empty())
+    }
+
+    /// Extends a restriction of one record to all records of the same person.
+    pub(crate) fn extend_to(&mut self, records: &[&str], is_hidden: bool) {
+        for record in records {
+            let known = self.restrictions.entry((*record).to_owned());
+            let known = known.or_insert_with(|| Restriction::Parts(Parts::default()));
+            if is_hidden {
+                *known = Restriction::All;
+            }
+        }
+    }
+
+    fn restriction(&self, patient: &str) -> Option<&Restriction> {
+        if self.only.as_ref().is_some_and(|only| !only.contains(patient)) {
+            return Some(&Restriction::All);
+        }
+        self.restrictions.get(patient)
+    }
+
+    /// For each row, whether it may be read.
+    ///
+    /// # Errors
+    /// [`LakeError::Rows`] if the rows lack `row_key` or `patient_key`.
+    pub fn mask(
+        &self,
+        protection: Protection,
+        rows: &RecordBatch,
+    ) -> Result<BooleanArray, LakeError> {
+        let missing = || LakeError::Rows("a protected table lacks its keys".to_owned());
+        let keys = rows.column_by_name(ROW_KEY).and_then(|one| one.as_primitive_opt::<Int64Type>());
+        let keys = keys.ok_or_else(missing)?;
+        let patients = rows.column_by_name(PATIENT_KEY).filter(|column| {
+            column.as_string_view_opt().is_some() || column.as_string_opt::<i32>().is_some()
+        });
+        let patients = patients.ok_or_else(missing)?;
+        let (observations, stays) =
+            (rows.column_by_name(OBSERVATION_ID), rows.column_by_name(ENCOUNTER_KEY));
+        let is_in = |column: Option<&ArrayRef>, at, set: &BTreeSet<String>| {
+            column.and_then(|column| text(column, at)).is_some_and(|value| set.contains(value))
+        };
+        // Files are sorted by patient.
+        let mut last: Option<(&str, Option<&Restriction>)> = None;
+        let mut shown = Vec::with_capacity(rows.num_rows());
+        for at in 0..rows.num_rows() {
+            let restriction = text(patients, at).and_then(|patient| {
+                let known = last.filter(|(key, _)| *key == patient);
+                last.insert(known.unwrap_or_else(|| (patient, self.restriction(patient)))).1
+            });
+            shown.push(match restriction {
+                None => true,
+                Some(Restriction::All) => false,
+                Some(Restriction::Parts(parts)) => {
+                    protection != Protection::Record
+                        && !parts.rows.contains(&keys.value(at))
+                        && !is_in(observations, at, &parts.observations)
+                        && !is_in(stays, at, &parts.stays)
+                }
+            });
+        }
+        Ok(shown.into())
+    }
+}
+
+fn text(column: &ArrayRef, at: usize) -> Option<&str> {
+    if column.is_null(at) {
+        return None;
+    }
+    let view = column.as_string_view_opt().map(|column| column.value(at));
+    view.or_else(|| column.as_string_opt::<i32>().map(|column| column.value(at)))
+}

@@ -1,0 +1,150 @@
+//! The access decisions for one query: the rows that it may read, and the patients whose rows it
+//! returned.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, PoisonError};
+
+use actors_core::purpose::Needless;
+use futures::{StreamExt as _, stream};
+use node_ingest::disclosure::{Disclosure, Permit, QueryAccess};
+use node_ingest::error::ApiError;
+use node_ingest::gateway::Caller;
+use node_ingest::resources::RenewedSnapshot;
+use schema_types::error_code::ErrorCode;
+
+use super::desk::{LakeDesk, is_nameless};
+use crate::error::LakeError;
+use crate::harvest::Names;
+use crate::privacy::index::Index;
+use crate::privacy::{Restriction, RowFilter};
+use crate::sql::limits::DECISIONS_AT_ONCE_MAX;
+
+/// The decisions for one caller at one version of the lake.
+pub(super) struct Decisions {
+    access: QueryAccess,
+    index: Arc<Index>,
+    /// The permits of marked records, by lake key.
+    permits: BTreeMap<String, Permit>,
+}
+
+async fn blocking<T: Send + 'static>(
+    desk: &LakeDesk,
+    work: impl FnOnce() -> Result<T, LakeError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let done = desk.gateway.offload.run(work).await;
+    Ok(done.map_err(|_| ApiError::overloaded("access decisions", 1_000))??)
+}
+
+impl Decisions {
+    /// Decides for every patient. The lake must have caught up with the writes that are to count.
+    pub(super) async fn make(
+        desk: &LakeDesk,
+        caller: &Caller,
+    ) -> Result<(Self, RowFilter), ApiError> {
+        let (lake, cache) = (desk.places.lake.clone(), Arc::clone(&desk.index));
+        let index = blocking(desk, move || {
+            let mut cache = cache.lock().unwrap_or_else(PoisonError::into_inner);
+            let index = Index::read(&lake, cache.clone())?;
+            Ok(Arc::clone(cache.insert(index)))
+        })
+        .await?;
+        let sets: Vec<&[String]> = index.facilities.values().map(Vec::as_slice).collect();
+        let access = QueryAccess::new(&desk.gateway, caller, desk.granted_to(caller), &sets);
+        let mut decisions = Self { access, index, permits: BTreeMap::new() };
+        let only = decisions.by_facility(desk).await?;
+        let hides_identity = is_nameless(caller);
+        let mut filter = RowFilter { only, hides_identity, ..RowFilter::default() };
+        Box::pin(decisions.by_record(desk, &mut filter)).await?;
+        Ok((decisions, filter))
+    }
+
+    /// The patients that the caller may see by their facilities; `None` if that is all of them.
+    async fn by_facility(&self, desk: &LakeDesk) -> Result<Option<BTreeSet<String>>, ApiError> {
+        let allowed = self.index.facilities.iter().filter(|(_, set)| self.access.allows(set));
+        let allowed: BTreeSet<String> = allowed.map(|(text, _)| text.clone()).collect();
+        if allowed.len() == self.index.facilities.len() {
+            return Ok(None);
+        }
+        let index = Arc::clone(&self.index);
+        blocking(desk, move || {
+            let mut only = BTreeSet::new();
+            index.for_each(|entry| {
+                if allowed.contains(entry.facilities) {
+                    only.insert(entry.key.to_owned());
+                }
+            })?;
+            Ok(Some(only))
+        })
+        .await
+    }
+
+    /// Decides for each record with a consent or a label, by its current state.
+    async fn by_record(&mut self, desk: &LakeDesk, filter: &mut RowFilter) -> Result<(), ApiError> {
+        let Self { access, index, permits } = self;
+        if index.marked.is_empty() {
+            return Ok(());
+        }
+        let (gateway, index): (_, &Index) = (&desk.gateway, &**index);
+        let names = Names::of(gateway).await?;
+        let snapshot = &RenewedSnapshot::begin(&gateway.runtime).await?;
+        let load = |at: usize| async move {
+            let record = &index.marked[at];
+            let patient = gateway.patient(&record.id);
+            let known = gateway.runtime.known_state::<actors_patient::Patient>(snapshot, &patient);
+            known.await.map(|known| (at, known))
+        };
+        let mut records =
+            stream::iter(0..index.marked.len()).map(load).buffered(DECISIONS_AT_ONCE_MAX);
+        while let Some(loaded) = records.next().await {
+            let (at, known) = loaded?;
+            let (record, state) = (&index.marked[at], &known.state);
+            let Some(permit) = access.check(&gateway.patient(&record.id), state) else {
+                filter.restrictions.insert(record.key.clone(), Restriction::All);
+                continue;
+            };
+            let mut labels = permit.withheld_labels().to_vec();
+            labels.retain(|label| Needless::labelled(label).is_none());
+            if let Some(parts) = Restriction::of_labels((&names, &record.key), state, &labels) {
+                filter.restrictions.insert(record.key.clone(), parts);
+            }
+            if let Some(only) = &mut filter.only {
+                only.insert(record.key.clone());
+            }
+            permits.insert(record.key.clone(), permit);
+        }
+        Ok(())
+    }
+
+    /// Adds the patients with these lake keys to a disclosure. A key without a record, such as that
+    /// of an unknown member of a Group, has no audit trail.
+    pub(super) async fn disclose(
+        &self,
+        desk: &LakeDesk,
+        keys: BTreeSet<String>,
+        disclosure: &mut Disclosure,
+    ) -> Result<(), ApiError> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let index = Arc::clone(&self.index);
+        let found = blocking(desk, move || {
+            let mut found = Vec::with_capacity(keys.len());
+            index.for_each(|entry| {
+                if keys.contains(entry.key) {
+                    found.push([entry.key, entry.id, entry.facilities].map(str::to_owned));
+                }
+            })?;
+            Ok(found)
+        })
+        .await?;
+        let revoked = || ApiError::new(ErrorCode::AccessDenied, "the policies have changed");
+        for [key, id, facilities] in found {
+            let permit = self.permits.get(&key).cloned().or_else(|| {
+                let facilities = self.index.facilities.get(&facilities)?;
+                self.access.check_unmarked(&desk.gateway.patient(&id), facilities)
+            });
+            disclosure.add(&permit.ok_or_else(revoked)?);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,86 @@
+//! Consents, labels and erasures in the places that a query does not reach.
+
+use actors_patient::Patient;
+use actors_patient::command::Command;
+use node_env::real::RealRng;
+use node_lake::delta::read_state;
+use node_lake::dormant::DormantLake;
+use node_lake::privacy::Protection;
+use node_lake::research::{Dates, copies_of, copy};
+use serde_json::json;
+
+use crate::world::{World, caller, condition, patient};
+
+/// The rows of a table, and the number of files that only earlier versions need.
+fn size(world: &World, table: &str) -> (u64, usize) {
+    let files = world.files("lake").within(table);
+    let state = read_state(&files, None).unwrap().unwrap();
+    let old = state.removed.keys().filter(|path| files.get(path).unwrap().is_some());
+    (state.rows(), old.count())
+}
+
+#[tokio::test]
+async fn every_table_declares_its_protection_in_its_log() {
+    let world = World::new().await;
+    world.harvest().await;
+    for shape in world.shapes() {
+        let state = read_state(&world.files("lake").within(&shape.folder()), None);
+        assert_eq!(Protection::of(&state.unwrap().unwrap()), Some(shape.protection));
+    }
+}
+
+#[tokio::test]
+async fn a_research_copy_omits_opt_outs_and_labelled_rows() {
+    let world = World::new().await;
+    let system = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
+    let mut labelled = condition("c4", "b", "B20");
+    labelled["meta"] = json!({ "security": [{ "system": system, "code": "R" }] });
+    let refusal = json!({ "resourceType": "Consent", "id": "no", "status": "active",
+        "scope": { "coding": [{ "code": "research" }] }, "category": [{ "text": "privacy" }],
+        "policyRule": { "text": "rules" }, "patient": { "reference": "Patient/a" },
+        "provision": { "type": "deny", "purpose": [{ "code": "HRESCH" }] } });
+    world.put(["a", "b", "c"].map(patient)).await;
+    world.put(["a", "b", "c"].map(|id| condition(&format!("of-{id}"), id, "I10"))).await;
+    world.put([labelled, refusal]).await;
+    world.harvest().await;
+    let (lake, means) = (world.files("lake"), (&RealRng as _, world.gateway.runtime.now()));
+    let copied = copy(&lake, world.files("copy"), (Dates::Years, b"secret"), means).unwrap();
+    assert_eq!((copied.people, copied.rows["view_condition"]), (2, 2));
+    assert_eq!(copies_of(&lake).unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn the_table_of_a_removed_view_is_emptied_key_1() {
+    let world = World::new().await;
+    let view = json!({ "resourceType": "ViewDefinition", "name": "notes", "status": "active",
+        "resource": "Condition", "select": [{ "column": [{ "name": "id", "path": "id" }] }] });
+    world.files("views").put("notes.json", view.to_string().as_bytes()).unwrap();
+    world.put([patient("a"), condition("c", "a", "I10")]).await;
+    world.harvest().await;
+    assert_eq!(size(&world, "findings/view_notes").0, 1);
+    world.files("views").remove("notes.json").unwrap();
+    world.harvest().await;
+    assert_eq!(size(&world, "findings/view_notes"), (0, 0));
+    assert_eq!(size(&world, "findings/view_condition").0, 1);
+}
+
+#[tokio::test]
+async fn an_erasure_reaches_a_lake_that_is_switched_off_key_1() {
+    let world = World::new().await;
+    world.put([patient("a"), patient("b")]).await;
+    world.put([condition("c", "a", "I10"), condition("d", "b", "J45")]).await;
+    world.harvest().await;
+    let gateway = &world.gateway;
+    gateway.ask::<Patient>(&caller(), gateway.patient("a"), Command::Erase).await.unwrap();
+    DormantLake::new(gateway.clone(), world.files("lake")).catch_up().await.unwrap();
+    for table in ["people/patient", "findings/view_condition", "privacy/patient_access"] {
+        assert_eq!(size(&world, table), (1, 0), "{table}");
+    }
+    world.put([patient("e")]).await;
+    world.harvest().await;
+    assert_eq!(
+        world.column("patient", "family"),
+        ["Fernb", "Ferne"],
+        "it can be switched on again"
+    );
+}

@@ -1,0 +1,154 @@
+//! Suppresses a sum, mean or other statistic if it differs from one that the caller already has by
+//! the values of too few people, because their difference would reveal those values.
+//!
+//! Each statistic gets a sketch of its input. A person belongs to one bucket in each half of the
+//! sketch, and a bucket is the sum of the hashes of its people's values. Two inputs that differ in
+//! `n` people therefore differ in at most `n` buckets of each half.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Write as _;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::fold::Fold;
+use crate::limits::{HISTORIES_MAX, HISTORY_STATISTICS_MAX};
+
+/// Buckets in each half of a sketch.
+const HALF: usize = 64;
+/// Characters of a bucket in the text of a sketch: its index and its sum, in hexadecimal.
+const BUCKET_CHARS: usize = 6;
+
+/// The input of a statistic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Sketch([u16; 2 * HALF]);
+
+impl Sketch {
+    pub(super) const EMPTY: Self = Self([0; 2 * HALF]);
+
+    pub(super) fn parse(text: &str) -> Self {
+        let mut sketch = Self::EMPTY;
+        sketch.merge(text);
+        sketch
+    }
+
+    fn plus(&self, other: &Self) -> Self {
+        Self(std::array::from_fn(|at| self.0[at].wrapping_add(other.0[at])))
+    }
+
+    /// One bit for each bucket of the first half that is not empty.
+    fn occupied(&self) -> u64 {
+        self.0[..HALF].iter().fold(0, |bits, sum| bits << 1 | u64::from(*sum != 0))
+    }
+
+    /// Whether the inputs overlap, and differ in fewer than `people_min` people.
+    fn is_near(&self, other: &Self, people_min: usize) -> bool {
+        let is_near = |(ours, theirs): (&[u16], &[u16])| {
+            let differing = ours.iter().zip(theirs).filter(|(a, b)| a != b);
+            differing.take(people_min).count() < people_min
+        };
+        self.0.chunks(HALF).zip(other.0.chunks(HALF)).all(is_near)
+            && self != other
+            && self.0.iter().zip(&other.0).any(|(a, b)| a == b && *a != 0)
+    }
+}
+
+impl Fold for Sketch {
+    const NAME: &'static str = "input_sketch";
+
+    fn add(&mut self, person: &str, value: f64) {
+        let mut hasher = DefaultHasher::new();
+        person.hash(&mut hasher);
+        let [first, second, ..] = hasher.finish().to_le_bytes();
+        value.to_bits().hash(&mut hasher);
+        let [low, high, ..] = hasher.finish().to_le_bytes();
+        for at in [usize::from(first) % HALF, HALF + usize::from(second) % HALF] {
+            self.0[at] = self.0[at].wrapping_add(u16::from_le_bytes([low | 1, high]));
+        }
+    }
+
+    fn merge(&mut self, text: &str) {
+        let bucket = |start: usize| {
+            let at = usize::from_str_radix(text.get(start..start + 2)?, 16).ok()?;
+            Some((at, u16::from_str_radix(text.get(start + 2..start + BUCKET_CHARS)?, 16).ok()?))
+        };
+        for (at, sum) in (0..text.len()).step_by(BUCKET_CHARS).filter_map(bucket) {
+            if let Some(known) = self.0.get_mut(at) {
+                *known = known.wrapping_add(sum);
+            }
+        }
+    }
+
+    fn text(&self) -> String {
+        let buckets = self.0.iter().enumerate().filter(|(_, sum)| **sum != 0);
+        buckets.fold(String::new(), |mut text, (at, sum)| {
+            let _infallible = write!(text, "{at:02x}{sum:04x}");
+            text
+        })
+    }
+
+    fn bytes(&self) -> usize {
+        0
+    }
+}
+
+/// The inputs of the last statistics that one caller was given, each with its occupied buckets.
+#[derive(Debug, Default)]
+pub(crate) struct History(VecDeque<(u64, Sketch)>);
+
+impl History {
+    fn has_near(&self, sketch: &Sketch, people_min: usize) -> bool {
+        let occupied = sketch.occupied();
+        self.0.iter().any(|(bits, known)| {
+            usize::try_from((bits ^ occupied).count_ones()).is_ok_and(|count| count < people_min)
+                && known.is_near(sketch, people_min)
+        })
+    }
+
+    pub(super) fn remember(&mut self, sketch: &Sketch) {
+        let entry = (sketch.occupied(), sketch.clone());
+        if entry.0 != 0 && !self.0.contains(&entry) {
+            if self.0.len() >= HISTORY_STATISTICS_MAX {
+                self.0.pop_front();
+            }
+            self.0.push_back(entry);
+        }
+    }
+
+    /// Whether the statistics of a group may be shown; if so, they are remembered. `totals` are the
+    /// sums of the groups shown so far. They are checked too, because an overall statistic minus
+    /// those groups is the statistic of the suppressed ones.
+    pub(super) fn admit(
+        &mut self,
+        group: &[Sketch],
+        totals: &mut Vec<Sketch>,
+        people_min: usize,
+    ) -> bool {
+        totals.resize(group.len(), Sketch::EMPTY);
+        let next: Vec<Sketch> = totals.iter().zip(group).map(|(sum, one)| sum.plus(one)).collect();
+        let is_near_another = |one: &Sketch| group.iter().any(|two| one.is_near(two, people_min));
+        if group.iter().any(is_near_another)
+            || group.iter().chain(&next).any(|one| self.has_near(one, people_min))
+        {
+            return false;
+        }
+        for sketch in group {
+            self.remember(sketch);
+        }
+        *totals = next;
+        true
+    }
+}
+
+/// The history of each caller, as long as the process runs.
+#[derive(Debug, Default)]
+pub(crate) struct Histories(Mutex<BTreeMap<String, Arc<Mutex<History>>>>);
+
+impl Histories {
+    pub(crate) fn of(&self, principal: &str) -> Arc<Mutex<History>> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() >= HISTORIES_MAX && !all.contains_key(principal) {
+            all.pop_first();
+        }
+        Arc::clone(all.entry(principal.to_owned()).or_default())
+    }
+}
