@@ -274,7 +274,7 @@ async fn a_subscription_is_its_creators_and_its_headers_are_write_only() {
         assert!(ask(&node, "ada", delete, &Value::Null).await.status.is_success());
     }
     let mut refused = sent;
-    refused["status"] = json!("unknown");
+    refused["channel"]["endpoint"] = json!("https://elsewhere.example/in");
     ask(&node, "ada", put, &refused).await.expect(422);
     assert!(!erasure::quarantined(&node).await.concat().contains(MARKER));
 }
