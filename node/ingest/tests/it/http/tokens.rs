@@ -37,7 +37,8 @@ async fn pages_join_without_gap_or_repeat() {
         let page = node.get(&format!("/api/v1/patients?limit=2{after}")).await.expect(200);
         found.extend(page.list("/patients").iter().map(|key| key.as_str().unwrap().to_owned()));
         let Value::String(next) = page.at("/next") else { break };
-        assert!(!next.contains(&hex::encode("p2")), "a token names nobody: {next}");
+        // With the terminator of a text in a key: two bytes alone occur in a token by chance.
+        assert!(!next.contains(&hex::encode("p2\0")), "a token names nobody: {next}");
         after = format!("&after={next}");
     }
     assert_eq!(found, ["p1", "p2", "p3", "p4", "p5"]);
