@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use actors_store::{CommitError, KeyRange, Store, Transaction, keys};
 use node_auth::check;
+use node_auth::openid::ProviderClient;
 use node_auth::security::Site;
 use node_auth::{ClientCertificate, Directory, Policies, Security, ServerFiles, ServerTls};
 use node_env::Listener;
@@ -48,6 +49,11 @@ pub trait SecuritySource: Send + Sync + 'static {
     /// # Errors
     /// In words for the administrator.
     fn read(&self) -> Result<SecurityFiles, String>;
+
+    /// The client for logins at identity providers; without one they fail.
+    fn provider_client(&self) -> Option<Arc<dyn ProviderClient>> {
+        None
+    }
 }
 
 /// How clients authenticate.
@@ -124,6 +130,9 @@ impl Guard {
             is_in_cluster,
         };
         guard.check_roles(&guard.files).map_err(refused)?;
+        if let Some(client) = config.source.provider_client() {
+            guard.security.set_provider_client(client);
+        }
         guard.security.know_certificate(&guard.files.tls);
         warn_of_names(&guard.files.policies, &guard.security.known_roles());
         Ok(guard)

@@ -10,8 +10,12 @@ use schema_types::ids::TenantId;
 use serde::{Deserialize, Serialize};
 use totp_rs::{Algorithm as Digest, Secret, TOTP};
 
+use crate::apps::RegisteredApp;
 use crate::keys;
+use crate::openid::ProviderLogin;
 use crate::refusal::Refusal;
+
+pub use actors_core::access::PATIENT_ROLE;
 
 /// Shortest password of an account, characters.
 pub const PASSWORD_CHARACTERS_MIN: usize = 12;
@@ -64,8 +68,12 @@ pub struct Account {
     /// Secret of the one-time codes (RFC 6238), base32.
     pub codes: String,
     /// The key of their own record as a patient here, so that looks of colleagues can be found.
+    /// With the role `patient` it is the record that the user may access.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub record: String,
+    /// The id of the FHIR Practitioner that describes the user, for the `fhirUser` claim.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub practitioner: String,
     /// What they may claim.
     #[serde(default)]
     pub rights: Rights,
@@ -120,13 +128,31 @@ pub struct Provider {
     /// Claim with the facilities.
     #[serde(default = "facilities")]
     pub facilities_claim: String,
+    /// Claim with the key of a patient's record: the user's own for the role `patient`, and the one
+    /// that `patient/` scopes reach.
+    #[serde(default = "patient")]
+    pub patient_claim: String,
+    /// Claim with the FHIR resource that describes the user, such as `Practitioner/17`.
+    #[serde(default = "fhir_user")]
+    pub fhir_user_claim: String,
     /// The organisation that all its people belong to; empty: that of the site itself. No claim
     /// says it, because people may be able to change what theirs say.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
+    /// How its users sign in to the console and authorise apps, if they do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<ProviderLogin>,
 }
 
-const fn no_keys() -> JwkSet {
+fn patient() -> String {
+    "patient".to_owned()
+}
+
+fn fhir_user() -> String {
+    "fhirUser".to_owned()
+}
+
+pub(crate) const fn no_keys() -> JwkSet {
     JwkSet { keys: Vec::new() }
 }
 
@@ -170,6 +196,9 @@ pub struct Directory {
     /// Identity providers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub provider: Vec<Provider>,
+    /// SMART apps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub app: Vec<RegisteredApp>,
     /// Recipients of data outside, with their addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub recipient: Vec<Recipient>,
@@ -207,7 +236,13 @@ impl Directory {
                 ));
             }
         }
-        Ok(())
+        for (place, app) in self.app.iter().enumerate() {
+            app.check()?;
+            if self.app.iter().take(place).any(|earlier| earlier.id == app.id) {
+                return Err(format!("app {:?} is registered twice", app.id));
+            }
+        }
+        self.provider.iter().filter_map(|one| one.login.as_ref()).try_for_each(ProviderLogin::check)
     }
 
     /// What the file lets a principal claim. Who comes from an identity provider is not in it.
@@ -299,8 +334,20 @@ impl Account {
         let salt = SaltString::encode_b64(&salt).map_err(failed)?;
         let hash = hasher().hash_password(password.as_bytes(), &salt).map_err(failed)?;
         let codes = Secret::Raw(secret.to_vec()).to_encoded().to_string();
-        let (password, record) = (hash.to_string(), String::new());
-        Ok(Self { name, password, codes, record, rights })
+        let (password, record, practitioner) = (hash.to_string(), String::new(), String::new());
+        Ok(Self { name, password, codes, record, practitioner, rights })
+    }
+
+    /// The user's rights; `home` is the tenant of the site itself.
+    #[must_use]
+    pub fn grant(&self, home: &TenantId) -> Grant {
+        let is_patient = self.rights.roles.iter().any(|role| role == PATIENT_ROLE);
+        let patient = if is_patient { self.record.clone() } else { String::new() };
+        Grant { patient, ..self.rights.grant(home) }
+    }
+
+    pub(crate) fn fhir_user(&self) -> Option<String> {
+        (!self.practitioner.is_empty()).then(|| format!("Practitioner/{}", self.practitioner))
     }
 
     /// The same with a fresh secret for one-time codes.

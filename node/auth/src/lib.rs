@@ -1,12 +1,14 @@
 //! Authentication and authorisation: certificates, TLS for clients, accounts, tokens, policies.
 //! Gateways ask here; nothing here listens or decides about patients.
 
+pub mod apps;
 pub mod authority;
 pub mod certificates;
 pub mod check;
 mod claims;
 pub mod directory;
 pub mod keys;
+pub mod openid;
 pub mod policy;
 pub mod refusal;
 pub mod replay;

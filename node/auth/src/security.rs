@@ -2,22 +2,26 @@
 //! credentials that are expensive to check. Sessions end when they are idle too long, too old, or
 //! revoked.
 
+mod apps;
 mod people;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 use actors_core::{Authority, Grant};
 use node_env::{Clock, Rng};
 use people::DirectoryLayers;
 use schema_types::ids::{PrincipalId, TenantId};
 
-use crate::directory::{Account, Directory};
+use crate::directory::Directory;
+use crate::openid::ProviderClient;
 use crate::refusal::Refusal;
 use crate::scope;
 use crate::site_names::SiteNames;
 use crate::tls::ServerFiles;
 use crate::token::{self, ASSERTION_SECONDS_MAX, LEEWAY_SECONDS, SessionClaims};
+
+pub use apps::{AppContext, Delegation, PATIENT_PURPOSE};
 
 /// A session that is not renewed ends after so many seconds (164.312(a)(2)(iii)).
 pub const IDLE_SECONDS_MAX: u64 = 900;
@@ -53,6 +57,10 @@ pub struct Identity {
     pub expires_at: u64,
     /// Until when it can be renewed, seconds since 1970; as `expires_at` for what cannot.
     pub ends_at: u64,
+    /// The FHIR resource that describes the user, such as `Practitioner/17`, if one is known.
+    pub fhir_user: Option<String>,
+    /// The SMART app that acts for the user, if one does.
+    pub app: Option<Arc<AppContext>>,
 }
 
 impl Identity {
@@ -61,7 +69,16 @@ impl Identity {
         session: String,
         (issued_at, expires_at, ends_at): (u64, u64, u64),
     ) -> Self {
-        Self { principal, grant, session, issued_at, expires_at, ends_at }
+        Self {
+            principal,
+            grant,
+            session,
+            issued_at,
+            expires_at,
+            ends_at,
+            fhir_user: None,
+            app: None,
+        }
     }
 
     /// On whose authority their commands are given.
@@ -108,6 +125,7 @@ pub struct Security {
     rng: Arc<dyn Rng>,
     memory: Mutex<LoginMemory>,
     known: SiteNames,
+    provider_client: OnceLock<Arc<dyn ProviderClient>>,
 }
 
 impl std::fmt::Debug for Security {
@@ -140,8 +158,8 @@ impl Security {
     ) -> Result<Self, String> {
         directory.check()?;
         let directory = RwLock::new(DirectoryLayers::new(directory));
-        let known = SiteNames::default();
-        Ok(Self { directory, site, clock, rng, memory: Mutex::default(), known })
+        let (known, provider_client) = (SiteNames::default(), OnceLock::new());
+        Ok(Self { directory, site, clock, rng, memory: Mutex::default(), known, provider_client })
     }
 
     /// Roles that policies speak of from now on: a token that has none but others is refused.
@@ -174,15 +192,26 @@ impl Security {
         u64::try_from(self.clock.wall_unix_micros() / 1_000_000).unwrap_or(0)
     }
 
-    /// Who sent a bearer token.
+    /// Who sent a bearer token. Tokens of SMART apps are rejected.
     ///
     /// # Errors
     /// [`Refusal`].
     pub fn of_token(&self, token: &str) -> Result<Identity, Refusal> {
+        let identity = self.of_any_token(token)?;
+        if identity.app.is_some() { Err(Refusal::Token) } else { Ok(identity) }
+    }
+
+    /// The same for the interfaces that SMART apps may use.
+    ///
+    /// # Errors
+    /// [`Refusal`].
+    pub fn of_any_token(&self, token: &str) -> Result<Identity, Refusal> {
         let now = self.now();
         let identity = if token::is_session(token)? {
             let session = SessionClaims::read(token, &self.site.session_key, now)?;
-            if !self.is_known(&session.sub) {
+            let is_registered =
+                |app: &AppContext| self.directory().app.iter().any(|one| one.id == app.client_id);
+            if !self.is_known(&session.sub) || !session.app.as_ref().is_none_or(is_registered) {
                 return Err(Refusal::Revoked);
             }
             identity_of(session)
@@ -207,9 +236,12 @@ impl Security {
                     let (issued_at, expires_at) = read.lifetime(now)?;
                     let session = read.token_id.unwrap_or_else(|| name.clone());
                     let principal = PrincipalId::new(name);
-                    let ends_at = expires_at;
-                    let times = (issued_at, expires_at, ends_at);
-                    return Ok(Identity::new((principal, grant), session, times));
+                    let times = (issued_at, expires_at, expires_at);
+                    let identity = Identity::new((principal, grant), session, times);
+                    return Ok(Identity {
+                        fhir_user: provider.fhir_user(&read.claims),
+                        ..identity
+                    });
                 }
                 Err(Refusal::Expired) => refusal = Refusal::Expired,
                 Err(_) => {}
@@ -260,7 +292,10 @@ impl Security {
         let is_over = has_session
             && (memory.revoked.contains_key(&identity.session)
                 || memory.has_left(&identity.session));
-        if is_ended || is_over {
+        let user_session = identity.app.as_ref().and_then(|app| app.user_session.as_ref());
+        let has_user_left =
+            user_session.is_some_and(|id| memory.revoked.contains_key(id) || memory.has_left(id));
+        if is_ended || is_over || has_user_left {
             return Err(Refusal::Revoked);
         }
         if memory.suspended.contains(&identity.grant.tenant) {
@@ -281,8 +316,8 @@ impl Security {
     /// [`Refusal::Login`], also while a name waits after wrong passwords.
     pub fn log_in(&self, name: &str, password: &str, code: &str) -> Result<IssuedToken, Refusal> {
         let account = self.check_proof(name, password, code)?;
-        let Account { name, rights, .. } = account;
-        self.issue(&name, rights.grant(&self.site.tenant), (self.now(), SESSION_SECONDS_MAX))
+        let user = (account.grant(&self.site.tenant), account.fhir_user());
+        self.issue_to_user(&account.name, user, self.now())
     }
 
     fn has_to_wait(&self, name: &str, now: u64) -> bool {
@@ -364,10 +399,15 @@ impl Security {
         grant: Grant,
         (now, seconds_max): (u64, u64),
     ) -> Result<IssuedToken, Refusal> {
+        self.sign(self.new_session(name, grant, (now, seconds_max)), now)
+    }
+
+    fn new_session(&self, name: &str, grant: Grant, times: (u64, u64)) -> SessionClaims {
+        let (now, seconds_max) = times;
         let sid = format!("{:016x}{:016x}", self.rng.next_u64(), self.rng.next_u64());
         let end = now + seconds_max;
         let exp = end.min(now + IDLE_SECONDS_MAX);
-        self.sign(SessionClaims::new(name.to_owned(), sid, grant, [now, exp, end]), now)
+        SessionClaims::new(name.to_owned(), sid, grant, [now, exp, end])
     }
 
     fn sign(&self, session: SessionClaims, now: u64) -> Result<IssuedToken, Refusal> {
@@ -445,8 +485,9 @@ fn bound(grant: Grant, scopes: &str) -> Grant {
 }
 
 fn identity_of(session: SessionClaims) -> Identity {
-    let SessionClaims { sub, sid, iat, exp, end, grant, .. } = session;
-    Identity::new((PrincipalId::new(sub), Arc::new(grant)), sid, (iat, exp, end))
+    let SessionClaims { sub, sid, iat, exp, end, grant, fhir_user, app, .. } = session;
+    let identity = Identity::new((PrincipalId::new(sub), Arc::new(grant)), sid, (iat, exp, end));
+    Identity { fhir_user, app: app.map(Arc::new), ..identity }
 }
 
 #[cfg(test)]

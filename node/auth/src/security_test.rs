@@ -9,7 +9,7 @@ use rcgen::{KeyPair, PKCS_ED25519};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::directory::{Provider, Rights, SigningClient};
+use crate::directory::{Account, Provider, Rights, SigningClient};
 use crate::{CertificateUse, ValidDays};
 
 const PASSWORD: &str = "correct horse battery";
@@ -49,7 +49,10 @@ impl Hospital {
             keys_url: String::new(),
             roles_claim: "roles".to_owned(),
             facilities_claim: "facilities".to_owned(),
+            fhir_user_claim: "fhirUser".to_owned(),
+            patient_claim: "patient".to_owned(),
             tenant: "partner".to_owned(),
+            login: None,
         };
         let client = SigningClient {
             id: "lab".to_owned(),

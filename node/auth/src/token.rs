@@ -14,12 +14,14 @@ use crate::directory::{Provider, SigningClient, tenant_or};
 use crate::keys::may_sign;
 use crate::refusal::Refusal;
 use crate::scope;
-use crate::security::SESSION_SECONDS_MAX;
+use crate::security::{AppContext, SESSION_SECONDS_MAX};
 
 /// `kid` of tokens of this site.
 const SESSION_KEY_ID: &str = "medulla-session";
 /// `iss` and `aud` of tokens of this site.
 const SESSION_ISSUER: &str = "medulla";
+/// `aud` of the tokens of SMART apps. Nodes of earlier releases reject it.
+pub(crate) const APP_AUDIENCE: &str = "medulla-app";
 /// Longest token, bytes (LIM-1).
 const TOKEN_BYTES_MAX: usize = 16 * 1024;
 /// Clocks may differ by so much, seconds.
@@ -42,6 +44,10 @@ pub(crate) struct SessionClaims {
     /// Until when it can be renewed.
     pub(crate) end: u64,
     pub(crate) grant: Grant,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) fhir_user: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) app: Option<AppContext>,
 }
 
 /// What a provider's token says that matters here.
@@ -57,7 +63,8 @@ impl SessionClaims {
     pub(crate) fn new(sub: String, sid: String, grant: Grant, times: [u64; 3]) -> Self {
         let [iat, exp, end] = times;
         let issuer = || SESSION_ISSUER.to_owned();
-        Self { iss: issuer(), aud: issuer(), sub, sid, iat, exp, end, grant }
+        let (fhir_user, app) = (None, None);
+        Self { iss: issuer(), aud: issuer(), sub, sid, iat, exp, end, grant, fhir_user, app }
     }
 
     pub(crate) fn sign(&self, key: &[u8; 32]) -> Result<String, Refusal> {
@@ -70,7 +77,7 @@ impl SessionClaims {
     pub(crate) fn read(token: &str, key: &[u8; 32], now: u64) -> Result<Self, Refusal> {
         let mut wanted = validation(vec![Algorithm::HS256]);
         wanted.set_issuer(&[SESSION_ISSUER]);
-        wanted.set_audience(&[SESSION_ISSUER]);
+        wanted.set_audience(&[SESSION_ISSUER, APP_AUDIENCE]);
         let key = DecodingKey::from_secret(key);
         let read = jsonwebtoken::decode::<Self>(token, &key, &wanted);
         let session = read.map_err(|_| Refusal::Token)?.claims;
@@ -98,7 +105,7 @@ fn validation(algorithms: Vec<Algorithm>) -> Validation {
 }
 
 /// Reads a token that one of these keys signed, for one of these audiences.
-fn read_signed(
+pub(crate) fn read_signed(
     token: &str,
     keys: &JwkSet,
     (issuer, audiences): (&str, &[&str]),
@@ -163,6 +170,11 @@ impl Provider {
         read_signed(token, &self.keys, (&self.issuer, &[&self.audience]), now)
     }
 
+    /// The `fhirUser` claim of SMART.
+    pub(crate) fn fhir_user(&self, claims: &Map<String, Value>) -> Option<String> {
+        claims::words(claims, &self.fhir_user_claim).into_iter().next()
+    }
+
     /// What the token's claims amount to.
     pub(crate) fn grant(&self, claims: &Map<String, Value>, home: &TenantId) -> Grant {
         let words = |name: &str| claims::words(claims, name);
@@ -172,8 +184,9 @@ impl Provider {
             tenant: tenant_or(&self.tenant, home),
             roles: words(&self.roles_claim),
             facilities: words(&self.facilities_claim),
-            patient: words("patient").into_iter().next().unwrap_or_default(),
+            patient: words(&self.patient_claim).into_iter().next().unwrap_or_default(),
             scopes: scope::is_bound(&scopes).then(|| scope::clinical(&scopes)),
+            fhir_records: None,
             is_emergency: false,
         }
     }
@@ -188,16 +201,26 @@ impl SigningClient {
         audiences: &[&str],
         now: u64,
     ) -> Result<ProviderToken, Refusal> {
-        let header = jsonwebtoken::decode_header(assertion).map_err(|_| Refusal::Token)?;
-        // SMART: keys come from where the client is known to keep them.
-        if header.jku.is_some_and(|url| url != self.keys_url) {
-            return Err(Refusal::Token);
-        }
-        let read = read_signed(assertion, &self.keys, (&self.id, audiences), now)?;
-        let is_short = read.expires_at <= now + ASSERTION_SECONDS_MAX + LEEWAY_SECONDS;
-        let is_own = read.subject == self.id && read.token_id.is_some();
-        if is_short && is_own { Ok(read) } else { Err(Refusal::Token) }
+        read_assertion(assertion, (&self.id, &self.keys, &self.keys_url), audiences, now)
     }
+}
+
+/// Reads an assertion of the client or app with this id and these keys.
+pub(crate) fn read_assertion(
+    assertion: &str,
+    (id, keys, keys_url): (&str, &JwkSet, &str),
+    audiences: &[&str],
+    now: u64,
+) -> Result<ProviderToken, Refusal> {
+    let header = jsonwebtoken::decode_header(assertion).map_err(|_| Refusal::Token)?;
+    // SMART: keys come from where the client is known to keep them.
+    if header.jku.is_some_and(|url| url != keys_url) {
+        return Err(Refusal::Token);
+    }
+    let read = read_signed(assertion, keys, (id, audiences), now)?;
+    let is_short = read.expires_at <= now + ASSERTION_SECONDS_MAX + LEEWAY_SECONDS;
+    let is_own = read.subject == id && read.token_id.is_some();
+    if is_short && is_own { Ok(read) } else { Err(Refusal::Token) }
 }
 
 /// The client that an assertion says to be from. Proves nothing.

@@ -131,16 +131,17 @@ export const send = (node, text) => {
   return medulla(["ingest", file, "--to", `mllp://${node.mllp}`]);
 };
 
-// A node that asks who somebody is, with accounts for two clinicians and an auditor.
-export const securedSite = async () => {
+// A node that asks who somebody is, with accounts for two clinicians and an auditor. `accounts`
+// are further ones, as name, role and flags; `entries` is appended to the directory file.
+export const securedSite = async ({ accounts = [], entries = "" } = {}) => {
   const place = folder(), certificates = join(place, "certificates"), people = join(place, "people.toml");
   medulla(["cert", "dev", "--out", certificates, "--client", "gate"]);
   const password = "correct horse battery", secrets = {};
-  for (const [name, role] of [["ada", "clinician"], ["ben", "clinician"], ["petra", "auditor"]]) {
-    const added = medulla(["account", "add", name, "--role", role, "--directory", people], `${password}\n`);
+  for (const [name, role, ...flags] of [["ada", "clinician"], ["ben", "clinician"], ["petra", "auditor"], ...accounts]) {
+    const added = medulla(["account", "add", name, "--role", role, ...flags, "--directory", people], `${password}\n`);
     secrets[name] = new URL(added.otpauth).searchParams.get("secret");
   }
-  appendFileSync(people, '\n[[certificate]]\nname = "gate"\n[certificate.rights]\nroles = ["system"]\n');
+  appendFileSync(people, '\n[[certificate]]\nname = "gate"\n[certificate.rights]\nroles = ["system"]\n' + entries);
   const config = join(place, "medulla.toml");
   writeFileSync(config, `data = "${place}/data"\nhttp = "127.0.0.1:0"\nmllp = "127.0.0.1:0"\n` +
     `[tls]\ncertificate = "${certificates}/server.pem"\nprivate_key = "${certificates}/server.key"\n` +

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::{Extensions, HeaderValue, Method, Request, header};
+use axum::http::{Extensions, HeaderMap, HeaderValue, Method, Request, Uri, header};
 use axum::response::Response;
 use http_body_util::{BodyExt, Limited};
 use schema_api::error::{Problem, Refusal};
@@ -94,6 +94,16 @@ impl Api {
         read(self.ask(Method::POST, path, Body::from(body)).await?).await
     }
 
+    /// The same for an answer that contains the node's own URL; see [`public_host`].
+    pub(crate) async fn post_at<T: DeserializeOwned>(
+        &self,
+        host: &HeaderMap,
+        path: &str,
+        body: &Value,
+    ) -> Result<T, ApiFailure> {
+        read(self.ask_with(host, (Method::POST, path), Body::from(body.to_string())).await?).await
+    }
+
     /// `POST` of bytes as they are.
     pub(crate) async fn send<T: DeserializeOwned>(
         &self,
@@ -127,6 +137,15 @@ impl Api {
         path: &str,
         body: Body,
     ) -> Result<Response, ApiFailure> {
+        self.ask_with(&HeaderMap::new(), (method, path), body).await
+    }
+
+    async fn ask_with(
+        &self,
+        headers: &HeaderMap,
+        (method, path): (Method, &str),
+        body: Body,
+    ) -> Result<Response, ApiFailure> {
         // A question is a read however it is sent.
         let is_question = ["/api/v1/query", "/api/v1/sql"].iter().any(|one| path.starts_with(one));
         let is_read = method == Method::GET || is_question;
@@ -152,11 +171,26 @@ impl Api {
                 .map_err(|_| ApiFailure::new(401, "Sign in again"))?;
             request.headers_mut().insert(header::AUTHORIZATION, value);
         }
+        request.headers_mut().extend(headers.clone());
         *request.extensions_mut() = self.extensions.clone();
         let answer = self.router.clone().oneshot(request).await;
         let response = answer.unwrap_or_else(|never| match never {});
         if response.status().is_success() { Ok(response) } else { Err(trouble(response).await) }
     }
+}
+
+/// The headers from which the node derives the URL that a browser used.
+pub(crate) fn public_host(headers: &HeaderMap, uri: &Uri) -> HeaderMap {
+    let mut host = HeaderMap::new();
+    // HTTP/2 has no Host header.
+    let authority = uri.authority().and_then(|one| HeaderValue::from_str(one.as_str()).ok());
+    host.extend(authority.map(|value| (header::HOST, value)));
+    for name in ["host", "x-forwarded-host", "x-forwarded-proto"] {
+        if let Some(value) = headers.get(name) {
+            host.insert(name, value.clone());
+        }
+    }
+    host
 }
 
 async fn bytes(response: Response) -> Option<Vec<u8>> {

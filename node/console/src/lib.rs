@@ -4,6 +4,7 @@
 mod actions;
 mod address;
 mod api;
+mod apps;
 mod assets;
 mod audit_export;
 mod export;
@@ -16,6 +17,7 @@ mod open_pages;
 mod pages;
 mod parts;
 mod plot;
+mod provider_login;
 mod routes;
 mod saved_questions;
 mod session;
@@ -64,6 +66,11 @@ pub fn attach(api: Router, settings: Settings) -> Router {
         .route("/console", get(|| async { Redirect::to("/console/") }))
         .route("/console/", get(routes::show))
         .route("/console/sign-in", get(sign_in::form).post(sign_in::sign_in))
+        .route("/console/sign-in/provider", get(provider_login::start))
+        .route("/console/signed-in", get(provider_login::finish))
+        .route("/console/launch", get(apps::launch))
+        .route("/console/authorize", get(apps::ask).post(apps::decide))
+        .route("/console/apps", get(apps::list).post(apps::withdraw))
         .route("/console/sign-out", post(sign_in::sign_out))
         .route("/console/stay", post(sign_in::stay))
         .route("/console/policy", post(pages::settings::policies::tried))

@@ -15,6 +15,7 @@ use crate::api::{Api, ApiFailure};
 use crate::form::Form;
 use crate::frame::{head, mark};
 use crate::parts::SIGNS;
+use crate::provider_login::{anonymous, links};
 use crate::session::{
     BrowserSession, COOKIE, PURPOSES, TokenAnswer, kept_purpose, purpose, with_cookie,
 };
@@ -70,46 +71,58 @@ pub(crate) async fn form(State(shell): State<Arc<Shell>>, request: Request) -> R
     let query = request.uri().query().unwrap_or_default();
     let to = pairs(query).into_iter().find(|(name, _)| name == "to");
     let to = to.map_or_else(|| "/console/".to_owned(), |(_, to)| own_address(&to));
-    Html(sign_in_page(&shell.settings, &to, None).into_string()).into_response()
+    let api = anonymous(&shell, request.extensions());
+    let providers = links(&api, &to).await;
+    Html(sign_in_page(&shell.settings, (&to, &providers), None).into_string()).into_response()
 }
 
 /// `POST /console/sign-in`. Whatever was wrong, the answer is the same.
 pub(crate) async fn sign_in(State(shell): State<Arc<Shell>>, request: Request) -> Response {
-    let extensions = crate::shell::origin(request.extensions());
-    let before = purpose(request.headers());
+    let (api, before) = (anonymous(&shell, request.extensions()), purpose(request.headers()));
     let form = match Form::of_stranger(request).await {
         Ok(form) => form,
         Err(response) => return response,
     };
     let to = own_address(form.field("to"));
-    let (router, purpose) = (shell.api.clone(), PURPOSES[0].0);
-    let api = Api { router, extensions, token: None, purpose, desks: None };
     let code: String = form.field("code").chars().filter(|c| !c.is_whitespace()).collect();
     let proof = json!({
         "name": form.field("name"), "password": form.field("password"), "code": code,
     });
-    let issued: Result<TokenAnswer, ApiFailure> = api.post("/auth/login", &proof).await;
-    let settings = &shell.settings;
-    let problem = match issued {
+    let started = match api.post::<TokenAnswer>("/auth/login", &proof).await {
         Ok(issued) => {
-            let api = Api { token: Some(issued.access_token.clone()), ..api };
-            match BrowserSession::new(issued, settings).kept(settings).await {
-                Some(kept) => {
-                    let mut response = Redirect::to(&to).into_response();
-                    response.headers_mut().append(header::SET_COOKIE, kept);
-                    let purpose = first_purpose(&api, before).await;
-                    return match purpose {
-                        Some(purpose) => with_cookie(response, purpose),
-                        None => response,
-                    };
-                }
-                None => ApiFailure::new(503, "The node cannot keep a session yet. Try again."),
-            }
+            start_session(&shell, (&api, before), issued, Redirect::to(&to).into_response()).await
         }
-        Err(trouble) => trouble,
+        Err(trouble) => Err(trouble),
     };
+    match started {
+        Ok(response) => response,
+        Err(problem) => refused(&shell, &api, &to, &problem).await,
+    }
+}
+
+/// Adds the cookies of a new session to a response. `before` is the purpose that the browser kept.
+pub(crate) async fn start_session(
+    shell: &Shell,
+    (api, before): (&Api, &str),
+    issued: TokenAnswer,
+    mut response: Response,
+) -> Result<Response, ApiFailure> {
+    let api = Api { token: Some(issued.access_token.clone()), ..api.clone() };
+    let kept = BrowserSession::new(issued, &shell.settings).kept(&shell.settings).await;
+    let unavailable = || ApiFailure::new(503, "The node cannot keep a session yet. Try again.");
+    response.headers_mut().append(header::SET_COOKIE, kept.ok_or_else(unavailable)?);
+    Ok(match first_purpose(&api, before).await {
+        Some(purpose) => with_cookie(response, purpose),
+        None => response,
+    })
+}
+
+/// The sign-in page after a failure.
+pub(crate) async fn refused(shell: &Shell, api: &Api, to: &str, problem: &ApiFailure) -> Response {
     let status = StatusCode::from_u16(problem.status).unwrap_or_default();
-    (status, Html(sign_in_page(settings, &to, Some(&problem)).into_string())).into_response()
+    let providers = links(api, to).await;
+    let page = sign_in_page(&shell.settings, (to, &providers), Some(problem));
+    (status, Html(page.into_string())).into_response()
 }
 
 /// `POST /console/emergency`: the record of somebody in danger opens for an hour; the reason stands
@@ -147,7 +160,11 @@ pub(crate) async fn sign_out(State(shell): State<Arc<Shell>>, request: Request) 
     with_cookie(Redirect::to("/console/sign-in").into_response(), text)
 }
 
-fn sign_in_page(settings: &Settings, to: &str, problem: Option<&ApiFailure>) -> Markup {
+fn sign_in_page(
+    settings: &Settings,
+    (to, providers): (&str, &Markup),
+    problem: Option<&ApiFailure>,
+) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en-GB" {
@@ -186,6 +203,7 @@ fn sign_in_page(settings: &Settings, to: &str, problem: Option<&ApiFailure>) -> 
                                     }
                                 }
                                 button."btn main wide-btn" type="submit" { "Sign in" }
+                                (providers)
                             }
                         }
                         p."small soft" {

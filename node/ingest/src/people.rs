@@ -1,12 +1,14 @@
 //! Applies accounts and certificates that administrators store beside the directory file: every
 //! node of the site picks up changes within seconds.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actors_runtime::{SubmitError, notes};
 use node_auth::stored_entries::{StoredEntries, StoredEntry};
 use tokio::sync::watch;
 
+use crate::authorizations::follow_revocations;
 use crate::gateway::Gateway;
 
 /// Rows of another form are under another name.
@@ -35,6 +37,7 @@ async fn take(gateway: &Gateway, seen: &mut Option<u64>) -> Result<(), SubmitErr
 /// Follows changes until the node stops.
 pub async fn run(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
     let (look, mut seen) = (Duration::from_millis(LOOK_MS), None);
+    let mut revoked = BTreeMap::new();
     while tokio::time::timeout(look, stopping.wait_for(|stop| *stop)).await.is_err() {
         let taken = tokio::select! {
             taken = take(&gateway, &mut seen) => taken,
@@ -42,6 +45,13 @@ pub async fn run(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
         };
         if let Err(error) = taken {
             tracing::warn!(error = %error, "accounts stay as they were");
+        }
+        let followed = tokio::select! {
+            followed = follow_revocations(&gateway, &mut revoked) => followed,
+            _ = stopping.wait_for(|stop| *stop) => return,
+        };
+        if let Err(error) = followed {
+            tracing::warn!(error = %error, "could not remove authorizations of apps; will retry");
         }
     }
 }

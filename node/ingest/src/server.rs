@@ -7,6 +7,7 @@ mod guard;
 mod health;
 mod identify;
 mod serve;
+mod smart;
 mod tenants;
 mod token;
 
@@ -45,6 +46,7 @@ fn paths(app: Arc<App>) -> Router {
         .route("/ready", get(health::ready))
         .route("/metrics", get(metrics::metrics))
         .merge(auth::routes())
+        .merge(smart::routes())
         .merge(crate::fhir::routes().route_layer(later))
         .merge(crate::api::routes())
         .fallback(unknown_path)

@@ -55,6 +55,12 @@ pub struct AccountRequest {
     /// Their organisation; by default the site's own.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
+    /// The key of the user's own patient record. Required for the role `patient`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub record: String,
+    /// The id of the FHIR Practitioner that describes the user.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub practitioner: String,
 }
 
 /// The result of a change to an account.

@@ -38,6 +38,17 @@ pub async fn count(snapshot: &dyn Snapshot, kind: &str) -> Result<u64, SubmitErr
     Ok(count_of(snapshot.get(&count_key(kind)).await?))
 }
 
+/// The note of a name, if there is one.
+///
+/// # Errors
+/// [`SubmitError`] when the store cannot be read.
+pub async fn one(
+    snapshot: &dyn Snapshot,
+    (kind, name): (&str, &str),
+) -> Result<Option<Bytes>, SubmitError> {
+    Ok(snapshot.get(&note_key(kind, name)).await?)
+}
+
 /// All notes of a kind, by name.
 ///
 /// # Errors

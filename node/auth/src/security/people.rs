@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 
 use super::{IDLE_SECONDS_MAX, Identity, LoginMemory, Security};
-use crate::directory::{Account, Directory, Recipient, Rights, tenant_or};
+use crate::directory::{Account, Directory, PATIENT_ROLE, Recipient, Rights, tenant_or};
 use crate::refusal::Refusal;
 use crate::stored_entries::{KnownPrincipal, StoredEntries};
 use crate::token::LEEWAY_SECONDS;
 
 /// How sessions are remembered that their owners ended; no principal has such a name.
-const LEFT: &str = "\u{0}left ";
+pub(super) const LEFT: &str = "\u{0}left ";
 
 /// The directory's file, what is kept beside it, and both together.
 pub(super) struct DirectoryLayers {
@@ -112,7 +112,10 @@ impl Security {
     #[must_use]
     pub fn records_of_staff(&self) -> BTreeMap<String, String> {
         let directory = self.directory();
-        let patients = directory.account.iter().filter(|account| !account.record.is_empty());
+        let patients = directory
+            .account
+            .iter()
+            .filter(|account| !account.record.is_empty() && account.rights.roles != [PATIENT_ROLE]);
         patients.map(|account| (account.record.clone(), account.name.clone())).collect()
     }
 

@@ -118,7 +118,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
             }
             div.stack {
                 (part("alerts", chart.alerts()))
-                (part("home", bedside.home))
+                (part("home", bedside.home)) (part("apps", bedside.apps))
                 (part("scores", chart.scores()))
                 (part("trail", chart.trail(&trail)))
                 (part("images", chart.images()))
@@ -132,11 +132,12 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     Ok(Page { title, above, at: "wards", main, follows })
 }
 
-/// What is true only now: curves of devices, and what is expected at home.
+/// What is true only now: curves of devices, what is expected at home, and the apps to launch.
 #[derive(Default)]
 struct Bedside {
     strips: Markup,
     home: Markup,
+    apps: Markup,
 }
 
 impl Bedside {
@@ -146,7 +147,7 @@ impl Bedside {
         }
         let (strips, home) =
             tokio::join!(strip::of_patient(visit, view), home::of_patient(visit, view));
-        Self { strips, home }
+        Self { strips, home, apps: crate::apps::of_chart(visit, &view.patient).await }
     }
 }
 

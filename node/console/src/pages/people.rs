@@ -63,6 +63,18 @@ impl People {
         }
     }
 
+    /// Name, birth date and key, to tell namesakes apart.
+    pub(crate) fn identified(&self, key: &str) -> Markup {
+        let person = self.0.get(key);
+        html! {
+            (self.name(key))
+            @if let Some(born) = person.and_then(|person| person.birth_date.as_deref()) {
+                ", born " (words::date(born))
+            }
+            @if person.is_some() { " " small.mono { bdi { (key) } } }
+        }
+    }
+
     /// Only the name.
     pub(crate) fn name(&self, key: &str) -> Markup {
         match self.0.get(key) {

@@ -134,7 +134,10 @@ async fn add(
     if known(security, &name).is_some() {
         return Err(ApiError::bad_request("somebody has this name").with_status(409));
     }
-    let api::AccountRequest { password, roles, facilities, tenant } = request;
+    let api::AccountRequest { password, roles, facilities, tenant, record, practitioner } = request;
+    if record.is_empty() && roles.iter().any(|role| role == node_auth::directory::PATIENT_ROLE) {
+        return Err(ApiError::bad_request("an account with the role patient needs a record"));
+    }
     let roles_known = roles_of(security);
     let strange = roles.iter().find(|role| !roles_known.contains(*role));
     if roles.is_empty() || strange.is_some() {
@@ -150,7 +153,7 @@ async fn add(
             let made = move || maker.new_account(&owner, &password, rights);
             let made = app.gateway.offload.run(made).await;
             let made = made.map_err(|_| ApiError::overloaded("logins", 1_000))?;
-            Some(made.map_err(ApiError::bad_request)?)
+            Some(Account { record, practitioner, ..made.map_err(ApiError::bad_request)? })
         }
     };
     note(app, asked, (AuditAction::Create, "account-add", &name)).await?;

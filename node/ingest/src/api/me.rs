@@ -14,6 +14,7 @@ use schema_types::time::Timestamp;
 
 use super::access::record_session;
 use super::accounts::{otpauth, put, read, security};
+use crate::authorizations;
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
 use crate::http::answer::{ApiResult, finish};
@@ -167,6 +168,9 @@ async fn leave(app: &App, asked: &RequestHead) -> ApiResult<api::AccountChanged>
     record_session(app, asked, (asked.caller.principal.as_str(), "leave"), Ok(())).await?;
     if let Some(identity) = &asked.identity {
         security.leave(identity);
+        let session = Some(authorizations::digest(&identity.session));
+        let name = identity.principal.as_str();
+        authorizations::remove(&app.gateway, name, |one| one.session == session).await?;
     }
     Ok(api::AccountChanged { name: asked.caller.principal.as_str().to_owned(), otpauth: None })
 }

@@ -28,7 +28,8 @@ pub(super) async fn get_metadata(State(app): State<Arc<App>>, asked: RequestHead
             if app.status.exposure.is_protected {
                 rest["security"] = smart::security(&base_url);
             }
-            if !app.status.browser_apps.is_empty() {
+            let has_apps = app.gateway.security.as_ref().is_some_and(|one| !one.apps().is_empty());
+            if has_apps || !app.status.browser_apps.is_empty() {
                 rest["security"]["cors"] = Value::Bool(true);
             }
         }

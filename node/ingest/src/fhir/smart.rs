@@ -1,5 +1,5 @@
 //! `GET /fhir/.well-known/smart-configuration`: how applications get a token (SMART App Launch 2.2,
-//! section 3.4). People log in at their identity provider, which has a document of its own.
+//! section 3.4). The authorization server itself is in `server::smart`.
 
 use std::sync::Arc;
 
@@ -18,19 +18,36 @@ pub(super) async fn get_configuration(
     State(app): State<Arc<App>>,
     asked: RequestHead,
 ) -> Json<Value> {
-    let base = base_url(&app, &asked);
-    Json(json!({
-        "token_endpoint": token_url(&base),
-        "grant_types_supported": ["client_credentials"],
-        "token_endpoint_auth_methods_supported": ["private_key_jwt", "tls_client_auth"],
+    Json(configuration(&base_url(&app, &asked)))
+}
+
+/// The metadata of the authorization server beside the FHIR interface at this URL.
+pub(crate) fn configuration(base: &str) -> Value {
+    let site = site_url(base);
+    json!({
+        "issuer": site,
+        "jwks_uri": format!("{site}/auth/jwks"),
+        "authorization_endpoint": format!("{site}/auth/authorize"),
+        "token_endpoint": token_url(base),
+        "revocation_endpoint": format!("{site}/auth/token/revoke"),
+        "introspection_endpoint": format!("{site}/auth/token/introspect"),
+        "management_endpoint": format!("{site}/console/apps"),
+        "grant_types_supported": ["authorization_code", "refresh_token", "client_credentials"],
+        "response_types_supported": ["code"],
+        "token_endpoint_auth_methods_supported": ["private_key_jwt", "tls_client_auth",
+            "client_secret_basic", "client_secret_post", "none"],
         "token_endpoint_auth_signing_alg_values_supported":
             ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"],
-        // Required of every server, also of one that gives no authorization codes.
         "code_challenge_methods_supported": ["S256"],
-        "scopes_supported": ["system/*.cruds", "system/*.rs", "user/*.cruds", "patient/*.rs"],
-        "capabilities": ["client-confidential-asymmetric", "permission-v1", "permission-v2",
-                         "permission-patient", "permission-user"],
-    }))
+        "scopes_supported": ["openid", "fhirUser", "launch", "launch/patient", "online_access",
+            "offline_access", "patient/*.rs", "patient/*.cruds", "user/*.rs", "user/*.cruds",
+            "system/*.rs", "system/*.cruds"],
+        "capabilities": ["launch-ehr", "launch-standalone", "authorize-post", "client-public",
+            "client-confidential-symmetric", "client-confidential-asymmetric",
+            "sso-openid-connect", "context-banner", "context-ehr-patient",
+            "context-standalone-patient", "permission-offline", "permission-online",
+            "permission-patient", "permission-user", "permission-v1", "permission-v2"],
+    })
 }
 
 /// What the capability statement says of it (FHIR R4 `CapabilityStatement.rest.security`).
@@ -39,17 +56,30 @@ pub(super) fn security(base: &str) -> Value {
         "system": "http://terminology.hl7.org/CodeSystem/restful-security-service",
         "code": "SMART-on-FHIR",
     });
-    let token = json!({ "url": "token", "valueUri": token_url(base) });
+    let document = configuration(base);
+    let endpoints = [
+        ("token", "token_endpoint"),
+        ("authorize", "authorization_endpoint"),
+        ("revoke", "revocation_endpoint"),
+        ("introspect", "introspection_endpoint"),
+        ("manage", "management_endpoint"),
+    ];
+    let uris = endpoints.map(|(url, name)| json!({ "url": url, "valueUri": document[name] }));
     json!({
         "service": [{ "coding": [service] }],
         "extension": [{
             "url": "http://fhir-registry.smarthealthit.org/StructureDefinition/oauth-uris",
-            "extension": [token],
+            "extension": uris,
         }],
     })
 }
 
 /// Where tokens are given, beside the FHIR interface at this URL.
 pub(crate) fn token_url(fhir: &str) -> String {
-    format!("{}/auth/token", fhir.strip_suffix(FHIR).unwrap_or(fhir))
+    format!("{}/auth/token", site_url(fhir))
+}
+
+/// The URL of the site whose FHIR interface is at this URL; the issuer of its ID tokens.
+pub(crate) fn site_url(fhir: &str) -> &str {
+    fhir.strip_suffix(FHIR).unwrap_or(fhir)
 }

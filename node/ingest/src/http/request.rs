@@ -72,9 +72,14 @@ impl RequestHead {
     fn of(parts: &Parts) -> Result<Self, ApiError> {
         let text = |name| header_text(&parts.headers, name);
         let is_standard = is_fhir(parts.uri.path()) || is_dicom_web(parts.uri.path());
-        let default_purpose = if is_standard { FHIR_PURPOSE } else { "" };
-        let purpose = text(PURPOSE)?.unwrap_or(default_purpose).to_owned();
         let identity = parts.extensions.get::<Arc<Identity>>().cloned();
+        let of_role = identity.as_ref().and_then(|identity| identity.default_purpose());
+        let default_purpose = if is_standard { of_role.unwrap_or(FHIR_PURPOSE) } else { "" };
+        // An app cannot leave the purpose for which its user authorised it.
+        let purpose = match identity.as_ref().and_then(|identity| identity.app.as_ref()) {
+            Some(app) => app.purpose.clone(),
+            None => text(PURPOSE)?.unwrap_or(default_purpose).to_owned(),
+        };
         // An authenticated caller cannot claim another name.
         let caller = match &identity {
             Some(identity) => Caller::known(identity, purpose),

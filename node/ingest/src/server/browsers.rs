@@ -1,17 +1,20 @@
 //! Browser apps that the operator registered may call the FHIR interface and DICOMweb from
-//! their own pages (CORS, Fetch Standard section 3.2). A browser keeps all others out.
+//! their own pages (CORS, Fetch Standard section 3.2). A browser keeps all others out, except
+//! from the discovery documents of a secured node, which SMART wants readable from any origin.
 
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
+use node_auth::Security;
 
 use crate::error::{is_dicom_web, is_fhir};
 use crate::http::app::App;
 
 /// Headers of answers that an app may read.
 const SHOWN: &str = "etag, location, content-location, last-modified, retry-after, warning, \
-                     preference-applied, x-progress, x-medulla-duplicate, x-medulla-quarantine";
+                     preference-applied, x-progress, x-medulla-duplicate, x-medulla-quarantine, \
+                     www-authenticate";
 /// Methods that an app may use.
 const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS";
 /// Headers that an app may send.
@@ -26,7 +29,17 @@ pub(super) struct BrowserApp(HeaderValue);
 
 /// The paths that apps call: resources, images, and where they get their tokens.
 fn is_for_apps(path: &str) -> bool {
-    is_fhir(path) || is_dicom_web(path) || path == "/auth/token"
+    is_fhir(path) || is_dicom_web(path) || path.starts_with("/auth/token") || is_discovery(path)
+}
+
+fn is_discovery(path: &str) -> bool {
+    matches!(
+        path,
+        "/fhir/metadata"
+            | "/fhir/.well-known/smart-configuration"
+            | "/.well-known/openid-configuration"
+            | "/auth/jwks"
+    )
 }
 
 impl BrowserApp {
@@ -34,8 +47,13 @@ impl BrowserApp {
     pub(super) fn of(app: &App, request: &Request) -> Option<Self> {
         let origin = request.headers().get(header::ORIGIN)?;
         let known = &app.status.browser_apps;
-        let is_known = known.iter().any(|known| known.as_bytes() == origin.as_bytes());
-        (is_known && is_for_apps(request.uri().path())).then(|| Self(origin.clone()))
+        let path = request.uri().path();
+        let is_smart = |security: &Security| {
+            is_discovery(path) || origin.to_str().is_ok_and(|text| security.is_app_origin(text))
+        };
+        let is_known = known.iter().any(|known| known.as_bytes() == origin.as_bytes())
+            || app.gateway.security.as_deref().is_some_and(is_smart);
+        (is_known && is_for_apps(path)).then(|| Self(origin.clone()))
     }
 
     /// Has the browser show an answer to the app.

@@ -9,6 +9,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use futures::FutureExt;
+use node_auth::Identity;
 use node_env::trace::{Label, LabelValue, Operation, Outcome, Span};
 use schema_types::error_code::ErrorCode;
 
@@ -25,6 +26,8 @@ use crate::server::token::challenge;
 /// The trace that a caller's request belongs to (W3C Trace Context).
 const TRACEPARENT: &str = "traceparent";
 
+/// The request needs more privileges than its token has (RFC 6750 section 3.1).
+const INSUFFICIENT_SCOPE: &str = "Bearer realm=\"medulla\", error=\"insufficient_scope\"";
 /// Answers are data, whatever somebody is called: no browser runs, frames or keeps them (PHI-1).
 const FOR_BROWSERS: [(HeaderName, &str); 3] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -51,10 +54,10 @@ async fn answer_apps(door: &TenantRouter, request: Request) -> Response {
     } else {
         answer_in_form(door, request).await
     };
-    if let Some(known) = known {
+    if let Some(known) = &known {
         known.let_read(response.headers_mut());
     }
-    if !door.app.status.browser_apps.is_empty() {
+    if known.is_some() || !door.app.status.browser_apps.is_empty() {
         response.headers_mut().append(header::VARY, HeaderValue::from_static("origin"));
     }
     response
@@ -94,10 +97,18 @@ async fn answer(door: &TenantRouter, mut request: Request) -> Response {
         if *request.method() == Method::OPTIONS && is_fhir(&path) {
             return methods(door.lead(&app.gateway.tenant, request).await);
         }
-        match Box::pin(identify(app, &mut request)).await {
+        let identified = Box::pin(identify(app, &mut request)).await;
+        let identity = request.extensions().get::<Arc<Identity>>();
+        let has_scopes = identity.is_some_and(|identity| identity.grant.scopes.is_some());
+        let mut response = match identified {
             Ok(tenant) => door.lead(&tenant, request).await,
             Err(error) => refusal(&path, error),
+        };
+        if has_scopes && response.status() == StatusCode::FORBIDDEN {
+            let challenge = HeaderValue::from_static(INSUFFICIENT_SCOPE);
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
         }
+        response
     };
     let answered = match &span {
         None => isolated(serve).await,

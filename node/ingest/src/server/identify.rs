@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use actors_core::access::PATIENT_ROLE;
 use axum::extract::Request;
 use axum::http::Method;
 use node_auth::{Identity, Refusal, Security};
@@ -15,9 +16,10 @@ use schema_types::ids::TenantId;
 use super::auth::token_of;
 use super::token::without_role;
 use crate::api::access::SESSIONS;
-use crate::error::ApiError;
+use crate::error::{ApiError, is_dicom_web, is_fhir};
 use crate::fhir::read::refused;
-use crate::gateway::Caller;
+use crate::fhir::scopes::grant_for_fhir;
+use crate::gateway::{Caller, Gateway};
 use crate::http::app::App;
 use crate::http::peer::{certificate_of, client_of};
 
@@ -40,6 +42,8 @@ const DESKS: [(&str, &str); 5] = [
     ("/api/v1/sources", "sources"),
     ("/api/v1/authorities", "sources"),
 ];
+/// The paths of the audit desk that patients may use for their own record.
+const TRAILS: &str = "/api/v1/audit/patients/";
 /// Paths of desks that only the site has.
 const SITE_DESKS: [(&str, &str); 8] = [
     ("/api/v1/accounts", "accounts"),
@@ -67,7 +71,8 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
     let is_bare_socket = path == "/fhir/websocket"
         && !request.headers().contains_key("authorization")
         && certificate_of(request.extensions()).is_none();
-    if OPEN.contains(&path.as_str()) || is_bare_socket {
+    let is_open = OPEN.contains(&path.as_str()) || super::smart::OPEN.contains(&path.as_str());
+    if is_open || is_bare_socket {
         return Ok(site.tenant.clone());
     }
     let identity = match proven(security, request) {
@@ -88,7 +93,14 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
             );
         }
     };
-    request.extensions_mut().insert(Arc::clone(&identity));
+    if let Some(context) = identity.app.as_ref().filter(|_| !is_fhir(&path) && !is_dicom_web(&path))
+    {
+        let caller = Caller::known(&identity, &*context.purpose);
+        let caller = caller.from(client_of(request.extensions()));
+        let error = ApiError::new(ErrorCode::AccessDenied, "apps may use FHIR and DICOMweb only");
+        return Err(refused(site, &caller, (site.facility(SESSIONS), "identify"), error).await);
+    }
+    request.extensions_mut().insert(for_path(site, &identity, &path).await?);
     let tenant = identity.grant.tenant.clone();
     let is_at = |(begin, _): &&(&str, &str)| path.starts_with(begin);
     let (desk, gateway) = match (DESKS.iter().find(is_at), SITE_DESKS.iter().find(is_at)) {
@@ -108,18 +120,34 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
         let reach = Reach::of(&gateway.runtime, &gateway.tenant, caller.asking());
         *desk == "query" && reach != Reach::None
     };
-    if gateway.is_allowed(&caller, action, (&entity, desk)) || may_ask() {
+    // The route itself checks that it is the patient's own trail.
+    let is_patient = is_read && path.starts_with(TRAILS) && identity.grant.has_role(PATIENT_ROLE);
+    if gateway.is_allowed(&caller, action, (&entity, desk)) || may_ask() || is_patient {
         return Ok(tenant);
     }
     let error = ApiError::new(ErrorCode::AccessDenied, "no policy allows this");
     Err(refused(&gateway, &caller, (entity, desk), error).await)
 }
 
+/// The FHIR interface applies scopes to each resource; elsewhere only those count that need no
+/// such check.
+async fn for_path(
+    site: &Gateway,
+    identity: &Arc<Identity>,
+    path: &str,
+) -> Result<Arc<Identity>, ApiError> {
+    if identity.grant.scopes.is_none() || !is_fhir(path) {
+        return Ok(Arc::clone(identity));
+    }
+    let grant = grant_for_fhir(site, &identity.grant).await?;
+    Ok(Arc::new(Identity { grant, ..Identity::clone(identity) }))
+}
+
 fn proven(security: &Security, request: &Request) -> Result<Identity, Refusal> {
     let header = request.headers().get("authorization");
     if let Some(header) = header {
         let token = header.to_str().ok().and_then(token_of).ok_or(Refusal::Token)?;
-        return security.of_token(token);
+        return security.of_any_token(token);
     }
     let name = certificate_of(request.extensions());
     name.map_or(Err(Refusal::Missing), |name| security.of_certificate(name))

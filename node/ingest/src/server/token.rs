@@ -1,6 +1,6 @@
 //! `POST /auth/token`: tokens for systems, as OAuth 2.0 has it (RFC 6749 sections 3.2, 4.4 and 5):
 //! for those that sign (RFC 7523, SMART backend services) and those that show a certificate (RFC
-//! 8705 section 2). People get theirs in `auth`.
+//! 8705 section 2). People get theirs in `auth`, and their apps in `smart`.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use node_auth::scope::clinical;
 use node_auth::security::IssuedToken;
 use node_auth::{Refusal, Security};
 use schema_types::error_code::ErrorCode;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::auth::{issued_json, security};
 use crate::api::access::record_session;
@@ -24,25 +24,25 @@ use crate::http::app::App;
 use crate::http::request::{RequestHead, pairs, receive_small};
 
 /// How a signing client says what it shows (RFC 7523 section 2.2).
-const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-/// The only way to get a token here.
+pub(super) const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+/// The grant type of systems.
 const GRANT_TYPE: &str = "client_credentials";
 /// The scope of a token that was asked for without any: all that the client may.
-const UNBOUND: &str = "system/*.cruds";
+pub(super) const UNBOUND: &str = "system/*.cruds";
 
 /// A refusal in the words of RFC 6749 section 5.2.
-struct OAuthError {
-    error: &'static str,
-    reason: ApiError,
+pub(super) struct OAuthError {
+    pub(super) error: &'static str,
+    pub(super) reason: ApiError,
 }
 
 impl OAuthError {
-    fn new(error: &'static str, description: &str) -> Self {
+    pub(super) fn new(error: &'static str, description: &str) -> Self {
         Self { error, reason: ApiError::bad_request(description) }
     }
 
     /// The client is not authenticated: the same answer for every reason.
-    fn client(refusal: Refusal) -> Self {
+    pub(super) fn client(refusal: Refusal) -> Self {
         let reason = ApiError::new(refusal.code(), refusal.to_string()).with_status(401);
         Self { error: "invalid_client", reason }
     }
@@ -76,10 +76,10 @@ impl IntoResponse for OAuthError {
 
 /// What a client asks for, each parameter once (section 3.2). One without a value counts as left
 /// out, and unknown ones are passed over.
-struct TokenForm(Vec<(String, String)>);
+pub(super) struct TokenForm(Vec<(String, String)>);
 
 impl TokenForm {
-    fn parse(text: &str) -> Result<Self, OAuthError> {
+    pub(super) fn parse(text: &str) -> Result<Self, OAuthError> {
         let mut stated = pairs(text)?;
         stated.retain(|(_, value)| !value.is_empty());
         let mut names: Vec<&str> = stated.iter().map(|(name, _)| name.as_str()).collect();
@@ -90,8 +90,13 @@ impl TokenForm {
         Ok(Self(stated))
     }
 
-    fn get(&self, name: &str) -> Option<&str> {
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    pub(super) fn required(&self, name: &str) -> Result<&str, OAuthError> {
+        let missing = || OAuthError::new("invalid_request", &format!("{name} is missing"));
+        self.get(name).ok_or_else(missing)
     }
 }
 
@@ -102,11 +107,7 @@ pub(super) async fn post_token(
     body: Body,
 ) -> Response {
     match Box::pin(token(&app, &asked, body)).await {
-        Ok(issued) => {
-            let mut body = issued_json(&issued);
-            if issued.identity.grant.scopes.is_none() {
-                body["scope"] = UNBOUND.into();
-            }
+        Ok(body) => {
             // Section 5.1: nobody on the way keeps a token.
             let headers = [(header::CACHE_CONTROL, "no-store"), (header::PRAGMA, "no-cache")];
             (headers, Json(body)).into_response()
@@ -118,14 +119,17 @@ pub(super) async fn post_token(
     }
 }
 
-async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<IssuedToken, OAuthError> {
+async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, OAuthError> {
     let security = security(app)?;
     let received = receive_small(app, &asked.headers, body).await?;
     let form = TokenForm::parse(std::str::from_utf8(&received.bytes).unwrap_or_default())?;
     match form.get("grant_type") {
         Some(GRANT_TYPE) => {}
+        Some("authorization_code" | "refresh_token") => {
+            return super::smart::exchange(app, asked, &form).await;
+        }
         Some(_) => {
-            let reason = "a token is given for client_credentials only";
+            let reason = "supported are authorization_code, refresh_token and client_credentials";
             return Err(OAuthError::new("unsupported_grant_type", reason));
         }
         None => return Err(OAuthError::new("invalid_request", "grant_type is missing")),
@@ -144,7 +148,13 @@ async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Issued
     let refusal = issued.as_ref().err().copied();
     let issued = issued.map_err(|refusal| ApiError::new(refusal.code(), refusal.to_string()));
     let recorded = record_session(app, asked, (&name, "token"), issued).await;
-    recorded.map_err(|error| refusal.map_or_else(|| error.into(), OAuthError::client))
+    let issued =
+        recorded.map_err(|error| refusal.map_or_else(|| error.into(), OAuthError::client))?;
+    let mut body = issued_json(&issued);
+    if issued.identity.grant.scopes.is_none() {
+        body["scope"] = UNBOUND.into();
+    }
+    Ok(body)
 }
 
 /// Lets the client prove who it is, by what it signed or by its certificate.
@@ -175,7 +185,7 @@ fn prove(
 
 /// The URL of this path as it is announced. A host that only the request names must be this server:
 /// otherwise what a client signed for another server would count here.
-fn own_url(app: &Arc<App>, asked: &RequestHead, security: &Security) -> Option<String> {
+pub(super) fn own_url(app: &Arc<App>, asked: &RequestHead, security: &Security) -> Option<String> {
     let url = token_url(&base_url(app, asked));
     let host = url.parse::<axum::http::Uri>().ok()?.host().map(str::to_owned)?;
     (app.status.fhir_base_url.is_some() || security.is_called(&host)).then_some(url)

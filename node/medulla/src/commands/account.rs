@@ -33,7 +33,8 @@ pub(crate) enum AccountCommand {
         /// The name, which the audit log shows
         name: String,
         /// A role that policies know: clinician, labelled-records, operator, auditor,
-        /// administrator, privacy-officer, records-manager, receiver, system
+        /// administrator, privacy-officer, records-manager, receiver, system, researcher,
+        /// billing, patient
         #[arg(long, value_name = "ROLE", required = true)]
         role: Vec<String>,
         /// Where the person works; nowhere named: not bound to a facility
@@ -42,6 +43,12 @@ pub(crate) enum AccountCommand {
         /// The organisation whose data the person may touch; the site's own when not given
         #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
         tenant: String,
+        /// The key of the person's own patient record; required for the role patient
+        #[arg(long, value_name = "PATIENT", required_if_eq("role", "patient"))]
+        record: Option<String>,
+        /// The id of the FHIR Practitioner that describes the person, for SMART apps
+        #[arg(long, value_name = "ID")]
+        practitioner: Option<String>,
         #[command(flatten)]
         file: DirectoryFile,
     },
@@ -106,16 +113,18 @@ fn check_roles(directory: &Directory, roles: &[String]) -> Result<(), Failure> {
 pub(crate) async fn run(command: AccountCommand, screen: Screen) -> Result<(), Failure> {
     match command {
         AccountCommand::AtNode(command) => people::run(command, screen).await,
-        AccountCommand::Add { name, role, facility, tenant, file } => match file.to {
-            Some(to) => {
-                let rights = json!({ "roles": role, "facilities": facility, "tenant": tenant });
-                people::add(&to, (&name, rights), screen).await
-            }
-            None => {
+        AccountCommand::Add { name, role, facility, tenant, record, practitioner, file } => {
+            let links = (record.unwrap_or_default(), practitioner.unwrap_or_default());
+            let Some(to) = file.to else {
                 let rights = Rights { roles: role, facilities: facility, tenant };
-                add(&file.directory, (name, rights), screen)
-            }
-        },
+                return add(&file.directory, (name, rights), links, screen);
+            };
+            let rights = json!({
+                "roles": role, "facilities": facility, "tenant": tenant,
+                "record": links.0, "practitioner": links.1,
+            });
+            people::add(&to, (&name, rights), screen).await
+        }
         AccountCommand::Remove { name, file } => match file.to {
             Some(to) => people::remove(&to, &name, screen).await,
             None => remove(&file.directory, &name, screen),
@@ -127,14 +136,19 @@ pub(crate) async fn run(command: AccountCommand, screen: Screen) -> Result<(), F
     }
 }
 
-fn add(file: &Path, (name, rights): (String, Rights), screen: Screen) -> Result<(), Failure> {
+fn add(
+    file: &Path,
+    (name, rights): (String, Rights),
+    (record, practitioner): (String, String),
+    screen: Screen,
+) -> Result<(), Failure> {
     let mut directory = read(file)?;
     check_roles(&directory, &rights.roles)?;
     let password = secret::ask("password", screen)?;
     let rng = environment::real().rng;
     let account = Account::new(name, &password, rights, &*rng).map_err(Failure::usage)?;
     let (name, codes) = (account.name.clone(), account.codes.clone());
-    directory.account.push(account);
+    directory.account.push(Account { record, practitioner, ..account });
     write(file, &directory)?;
     let address = format!("otpauth://totp/medulla:{name}?secret={codes}&issuer=medulla");
     screen.say(format!("second factor, shown only now: {address}"));

@@ -1,6 +1,6 @@
 //! Public keys of identity providers and signing clients that keep them at a URL (RFC 7517),
 //! fetched again every minute. What cannot be fetched stays as it was; a token whose key is not
-//! known yet is refused.
+//! known yet is refused. Requests to the token endpoints of providers have the same limits.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, Uri};
+use hyper::{Request, Uri, header};
 use jsonwebtoken::jwk::JwkSet;
 use node_auth::Directory;
 use node_auth::keys::key_set;
+use node_auth::openid::{ProviderClient, TokenRequest, TokenResponse};
+use serde_json::Value;
 
 use crate::client::http::{HttpClient, plain_client};
 
@@ -45,8 +47,11 @@ impl KeySets {
     pub(super) fn fill(&self, directory: &mut Directory) -> Result<(), String> {
         let of_providers = directory.provider.iter_mut().map(|it| (&it.keys_url, &mut it.keys));
         let of_clients = directory.client.iter_mut().map(|it| (&it.keys_url, &mut it.keys));
+        let of_apps = directory.app.iter_mut().map(|it| (&it.keys_url, &mut it.keys));
         let mut known = lock(&self.0);
-        for (url, keys) in of_providers.chain(of_clients).filter(|(url, _)| !url.is_empty()) {
+        for (url, keys) in
+            of_providers.chain(of_clients).chain(of_apps).filter(|(url, _)| !url.is_empty())
+        {
             check(url)?;
             if let Some(fetched) = known.entry(url.clone()).or_default() {
                 *keys = fetched.clone();
@@ -94,6 +99,35 @@ async fn fetch_all(known: Weak<Mutex<Known>>, client: HttpClient) {
 async fn fetch(client: &HttpClient, url: &str) -> Result<JwkSet, String> {
     let mut request = Request::new(Full::new(Bytes::new()));
     *request.uri_mut() = url.parse().map_err(|_| "not a URL".to_owned())?;
+    key_set(&send(client, request).await?).map_err(str::to_owned)
+}
+
+/// Exchanges authorization codes at identity providers.
+pub(super) struct TokenEndpoints(HttpClient);
+
+impl TokenEndpoints {
+    pub(super) fn new() -> Self {
+        Self(plain_client())
+    }
+}
+
+impl ProviderClient for TokenEndpoints {
+    fn post(&self, TokenRequest { url, authorization, form }: TokenRequest) -> TokenResponse {
+        let client = self.0.clone();
+        Box::pin(async move {
+            let mut request = Request::post(url)
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .header(header::ACCEPT, "application/json");
+            if let Some(authorization) = authorization {
+                request = request.header(header::AUTHORIZATION, authorization);
+            }
+            let request = request.body(Full::new(Bytes::from(form)));
+            send(&client, request.map_err(|error| error.to_string())?).await
+        })
+    }
+}
+
+async fn send(client: &HttpClient, request: Request<Full<Bytes>>) -> Result<Value, String> {
     let work = async {
         let response = client.request(request).await.map_err(|error| error.to_string())?;
         if !response.status().is_success() {
@@ -101,8 +135,7 @@ async fn fetch(client: &HttpClient, url: &str) -> Result<JwkSet, String> {
         }
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
         let body = body.map_err(|error| error.to_string())?.to_bytes();
-        let set = serde_json::from_slice(&body).map_err(|_| "not JSON".to_owned())?;
-        key_set(&set).map_err(str::to_owned)
+        serde_json::from_slice::<Value>(&body).map_err(|_| "not JSON".to_owned())
     };
     let patience = Duration::from_secs(ANSWER_SECONDS_MAX);
     tokio::time::timeout(patience, work).await.map_err(|_| "no answer in time".to_owned())?

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use node_app::{SecurityConfig, SecurityFiles, SecuritySource};
+use node_auth::openid::ProviderClient;
 use node_auth::security::Site;
 use node_auth::{DEFAULT_POLICIES, Directory, Policies, ServerFiles};
 use node_env::Rng;
@@ -14,7 +15,7 @@ use schema_types::ids::TenantId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::key_sets::KeySets;
+use super::key_sets::{KeySets, TokenEndpoints};
 use crate::environment;
 use crate::failure::Failure;
 
@@ -93,6 +94,10 @@ impl SecuritySource for Files {
         let mut directory = read_directory(&self.directory)?;
         self.key_sets.fill(&mut directory)?;
         Ok(SecurityFiles { tls, directory, policies })
+    }
+
+    fn provider_client(&self) -> Option<Arc<dyn ProviderClient>> {
+        Some(Arc::new(TokenEndpoints::new()))
     }
 }
 

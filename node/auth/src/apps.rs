@@ -1,0 +1,258 @@
+//! Registered SMART apps: their entries in the directory file, and the scopes that they can be
+//! granted. What a granted scope allows is decided in `scope`.
+
+use jsonwebtoken::jwk::JwkSet;
+use schema_types::ids::TenantId;
+use serde::{Deserialize, Serialize};
+
+use crate::directory::{no_keys, tenant_or};
+use crate::keys;
+use crate::scope::{Context, Scope};
+
+/// Scopes that give no access to data.
+pub const CONTEXT_SCOPES: [&str; 6] =
+    ["openid", "fhirUser", "launch", "launch/patient", "online_access", "offline_access"];
+/// Purposes of use for which an app can be registered (HL7 v3 PurposeOfUse).
+const PURPOSES: [&str; 5] = ["TREAT", "HOPERAT", "HPAYMT", "HRESCH", "PATRQT"];
+/// Longest `client_id`, bytes (LIM-1).
+const ID_BYTES_MAX: usize = 128;
+const SHA256_HEX_DIGITS: usize = 64;
+
+/// An app that users may authorise (SMART App Launch). It is confidential if it has a secret or
+/// keys, and public otherwise.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RegisteredApp {
+    /// Its `client_id`.
+    pub id: String,
+    /// The name that users see.
+    pub name: String,
+    /// Where authorization codes may be sent; compared exactly.
+    pub redirect_uris: Vec<String>,
+    /// The most that it can be granted, separated by spaces.
+    pub scopes: String,
+    /// Where an EHR launch starts. Empty: the app is not offered in the chart.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub launch_url: String,
+    /// The purpose of use of its requests, unless patients use it for their own record.
+    #[serde(default = "treatment")]
+    pub purpose: String,
+    /// SHA-256 of its client secret, in hexadecimal.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub secret_sha256: String,
+    /// Its public keys, as a JSON Web Key Set.
+    #[serde(default = "no_keys", deserialize_with = "keys::stated")]
+    pub keys: JwkSet,
+    /// Where it publishes these keys, if it does.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub keys_url: String,
+    /// The organisation whose users may authorise it. Empty: that of the site itself.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub tenant: String,
+}
+
+fn treatment() -> String {
+    "TREAT".to_owned()
+}
+
+impl RegisteredApp {
+    /// Whether it authenticates with a signed assertion.
+    #[must_use]
+    pub fn has_keys(&self) -> bool {
+        !self.keys.keys.is_empty() || !self.keys_url.is_empty()
+    }
+
+    /// Whether it has no credentials.
+    #[must_use]
+    pub fn is_public(&self) -> bool {
+        !self.has_keys() && self.secret_sha256.is_empty()
+    }
+
+    /// Whether it is registered for this organisation; `home` is that of the site itself.
+    #[must_use]
+    pub fn serves(&self, tenant: &TenantId, home: &TenantId) -> bool {
+        tenant_or(&self.tenant, home) == *tenant
+    }
+
+    /// Whether one of its pages has this web origin.
+    pub(crate) fn has_origin(&self, origin: &str) -> bool {
+        let mut urls = self.redirect_uris.iter().chain([&self.launch_url]);
+        urls.any(|url| origin_of(url) == Some(origin))
+    }
+
+    /// The part of the requested scopes that the registration allows. A scope that is too wide is
+    /// narrowed; one that is not understood is left out.
+    #[must_use]
+    pub fn grantable(&self, requested: &str) -> Vec<String> {
+        let mut granted: Vec<String> = Vec::new();
+        for word in requested.split_whitespace() {
+            for scope in narrowed(word, &self.scopes) {
+                if !granted.contains(&scope) {
+                    granted.push(scope);
+                }
+            }
+        }
+        granted
+    }
+
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let wrong = |reason: &str| Err(format!("app {:?}: {reason}", self.id));
+        let is_id = (1..=ID_BYTES_MAX).contains(&self.id.len())
+            && self.id.bytes().all(|byte| byte.is_ascii_graphic());
+        if !is_id || self.name.trim().is_empty() {
+            return wrong("it needs a name, and an id of at most 128 printable characters");
+        }
+        if self.redirect_uris.is_empty() || !self.redirect_uris.iter().all(|uri| is_redirect(uri)) {
+            return wrong(
+                "each redirect URI must use https, http on a loopback address, or a private scheme \
+                 such as com.example.app, and have no fragment",
+            );
+        }
+        if !self.launch_url.is_empty() && !is_protected_url(&self.launch_url) {
+            return wrong("launch_url must use https, or http on a loopback address");
+        }
+        let is_known = |word: &&str| CONTEXT_SCOPES.contains(word) || access(word).is_some();
+        if let Some(word) = self.scopes.split_whitespace().find(|word| !is_known(word)) {
+            return wrong(&format!("{word:?} is not a scope that an app can be granted"));
+        }
+        if !PURPOSES.contains(&self.purpose.as_str()) {
+            return wrong(&format!("purpose must be one of {}", PURPOSES.join(", ")));
+        }
+        let secret = &self.secret_sha256;
+        let is_digest = secret.len() == SHA256_HEX_DIGITS
+            && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if !secret.is_empty() && (!is_digest || self.has_keys()) {
+            return wrong("secret_sha256 must have 64 hexadecimal digits, and excludes keys");
+        }
+        Ok(())
+    }
+}
+
+/// The scheme and authority of a web URL, as browsers send them in `Origin`.
+fn origin_of(url: &str) -> Option<&str> {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"))?;
+    let authority = rest.split(['/', '?', '#']).next().filter(|text| !text.is_empty())?;
+    let origin = url.get(..url.len() - rest.len() + authority.len())?;
+    let default_port = if url.starts_with("https") { ":443" } else { ":80" };
+    (!authority.contains(['@', '\\'])).then(|| origin.strip_suffix(default_port).unwrap_or(origin))
+}
+
+fn is_plain(url: &str) -> bool {
+    url.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#')
+}
+
+/// Whether a URL uses TLS or stays on the machine.
+pub(crate) fn is_protected_url(url: &str) -> bool {
+    let Some(origin) = origin_of(url).filter(|_| is_plain(url)) else { return false };
+    let Some(authority) = origin.strip_prefix("http://") else { return true };
+    let is_port = |rest: &str| {
+        rest.is_empty() || rest.strip_prefix(':').is_some_and(|port| port.parse::<u16>().is_ok())
+    };
+    let hosts = ["localhost", "127.0.0.1", "[::1]"];
+    hosts.into_iter().any(|host| authority.strip_prefix(host).is_some_and(is_port))
+}
+
+/// Native apps use a scheme that is a reversed domain name (RFC 8252 section 7.1).
+fn is_redirect(uri: &str) -> bool {
+    let is_private = |scheme: &str| {
+        scheme.contains('.') && scheme.chars().all(|c| c.is_alphanumeric() || ".-+".contains(c))
+    };
+    is_protected_url(uri)
+        || (is_plain(uri) && uri.split_once(':').is_some_and(|(scheme, _)| is_private(scheme)))
+}
+
+/// A valid `patient/` or `user/` scope. Apps cannot have `system/` scopes.
+fn access(word: &str) -> Option<Scope<'_>> {
+    Scope::parse(word).filter(|scope| scope.context != Context::System)
+}
+
+/// The scope that allows what both allow.
+fn intersection(left: &Scope<'_>, right: &Scope<'_>) -> Option<String> {
+    let resource_type = match (left.resource_type, right.resource_type) {
+        ("*", one) | (one, "*") => one,
+        (one, another) if one == another => one,
+        _ => return None,
+    };
+    let actions: String = left.actions.chars().filter(|c| right.actions.contains(*c)).collect();
+    let filter = match (left.filter, right.filter) {
+        ("", "") => String::new(),
+        ("", one) | (one, "") => format!("?{one}"),
+        (one, another) if one == another => format!("?{one}"),
+        (one, another) => format!("?{one}&{another}"),
+    };
+    let context = if left.context == Context::Patient { "patient" } else { "user" };
+    let word = format!("{context}/{resource_type}.{actions}{filter}");
+    (left.context == right.context && access(&word).is_some()).then_some(word)
+}
+
+/// Whether the scopes in `limits` allow all that `word` does.
+#[must_use]
+pub fn is_covered(word: &str, limits: &str) -> bool {
+    let mut limits = limits.split_whitespace();
+    match access(word) {
+        Some(scope) => scope.is_covered_by(&limits.filter_map(access).collect::<Vec<_>>()),
+        None => CONTEXT_SCOPES.contains(&word) && limits.any(|limit| limit == word),
+    }
+}
+
+fn narrowed(word: &str, limits: &str) -> Vec<String> {
+    if is_covered(word, limits) {
+        return vec![word.to_owned()];
+    }
+    let Some(scope) = access(word) else { return Vec::new() };
+    let limits = limits.split_whitespace().filter_map(access);
+    limits.filter_map(|limit| intersection(&scope, &limit)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn app(name: &str, value: Value) -> RegisteredApp {
+        let mut entry = json!({
+            "id": "growth", "name": "Growth", "redirect_uris": ["https://app.example:443/done"],
+            "scopes": "openid patient/Observation.rs patient/Patient.r user/*.read",
+        });
+        entry[name] = value;
+        serde_json::from_value(entry).unwrap()
+    }
+
+    #[test]
+    fn requested_scopes_are_narrowed_to_the_registration() {
+        let app = app("purpose", json!("TREAT"));
+        for (requested, granted) in [
+            ("patient/Observation.read openid openid", "patient/Observation.read openid"),
+            ("patient/*.cruds", "patient/Observation.rs patient/Patient.r"),
+            ("user/Condition.*", "user/Condition.rs"),
+            ("patient/Condition.rs user/*.write system/*.rs offline_access email", ""),
+        ] {
+            assert_eq!(app.grantable(requested).join(" "), granted, "{requested}");
+        }
+    }
+
+    #[test]
+    fn unsafe_registrations_are_rejected() {
+        for uri in ["https://a.example/x?y=1", "http://127.0.0.1:81/x", "com.example.app:/done"] {
+            assert_eq!(app("redirect_uris", json!([uri])).check(), Ok(()), "{uri}");
+        }
+        for uri in [
+            "http://a.example/",
+            "http://localhost.a.example/",
+            "http://localhost:1@a.example/",
+            "https://a.example/#x",
+            "javascript:alert(1)",
+            "/done",
+        ] {
+            assert!(app("redirect_uris", json!([uri])).check().is_err(), "{uri}");
+        }
+        for (name, value) in
+            [("scopes", "system/*.rs"), ("purpose", "ETREAT"), ("secret_sha256", "secret")]
+        {
+            assert!(app(name, json!(value)).check().is_err(), "{name}");
+        }
+        let app = app("launch_url", json!(""));
+        assert!(app.has_origin("https://app.example") && !app.has_origin("https://app.exam"));
+    }
+}

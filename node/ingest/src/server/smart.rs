@@ -1,0 +1,89 @@
+//! The authorization server for SMART App Launch 2 (`node/auth/SMART.md`). The console renders the
+//! pages that users see, and calls the routes here for every decision.
+
+mod authorize;
+mod client;
+mod consent;
+mod delegation;
+mod grants;
+mod inspect;
+mod openid;
+mod provider;
+mod sealed;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use super::token::{OAuthError, TokenForm};
+use crate::error::ApiError;
+use crate::http::app::App;
+use crate::http::request::{RequestHead, receive_small};
+
+pub(super) use grants::exchange;
+
+/// The paths that need no bearer token. Those that need a client's credentials check them.
+pub(super) const OPEN: [&str; 8] = [
+    "/.well-known/openid-configuration",
+    "/auth/jwks",
+    "/auth/authorize",
+    "/auth/token/revoke",
+    "/auth/token/introspect",
+    "/auth/providers",
+    "/auth/providers/start",
+    "/auth/providers/finish",
+];
+/// The characters that are escaped in a query: all but the unreserved ones of RFC 3986.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route("/.well-known/openid-configuration", get(openid::get_configuration))
+        .route("/auth/jwks", get(openid::get_keys))
+        .route("/auth/authorize", get(authorize::authorize).post(authorize::authorize))
+        .route("/auth/token/revoke", post(inspect::post_revoke))
+        .route("/auth/token/introspect", post(inspect::post_introspect))
+        .route("/auth/providers", get(provider::get_providers))
+        .route("/auth/providers/start", post(provider::post_start))
+        .route("/auth/providers/finish", post(provider::post_finish))
+        .route("/auth/apps", get(consent::get_apps))
+        .route("/auth/apps/launch", post(consent::post_launch))
+        .route("/auth/apps/request", post(consent::post_request))
+        .route("/auth/apps/decision", post(consent::post_decision))
+        .route("/auth/apps/authorizations", get(consent::get_authorizations))
+        .route("/auth/apps/withdraw", post(consent::post_withdraw))
+}
+
+fn respond(result: Result<Value, ApiError>) -> Response {
+    result.map_or_else(ApiError::into_json, |value| Json(value).into_response())
+}
+
+async fn read_form(
+    app: &Arc<App>,
+    asked: &RequestHead,
+    body: Body,
+) -> Result<TokenForm, OAuthError> {
+    let received = receive_small(app, &asked.headers, body).await?;
+    TokenForm::parse(std::str::from_utf8(&received.bytes).unwrap_or_default())
+}
+
+fn escape(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+/// A URL-encoded form. Empty values are left out.
+fn form_of(pairs: &[(&str, &str)]) -> String {
+    let pairs = pairs.iter().filter(|(_, value)| !value.is_empty());
+    pairs.map(|(name, value)| format!("{name}={}", escape(value))).collect::<Vec<_>>().join("&")
+}
+
+/// A URL with further query parameters.
+fn with_query(url: &str, pairs: &[(&str, &str)]) -> String {
+    let separator = if url.contains('?') { '&' } else { '?' };
+    format!("{url}{separator}{}", form_of(pairs))
+}

@@ -1,0 +1,100 @@
+//! The site as an OpenID provider for apps: discovery, the public key, and ID tokens. The key is
+//! generated on first use and kept in the store, so that all nodes sign with the same one.
+
+use actors_runtime::{SubmitError, notes};
+use axum::Json;
+use axum::extract::State;
+use axum::response::Response;
+use node_auth::openid::IdTokenKey;
+use node_auth::security::Delegation;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use super::respond;
+use crate::authorizations::{digest, now};
+use crate::error::ApiError;
+use crate::fhir::respond::base_url;
+use crate::fhir::smart::configuration;
+use crate::http::app::{App, AppState};
+use crate::http::request::RequestHead;
+use crate::server::auth::security;
+
+/// The note that holds the private key.
+const KEY_NOTE: (&str, &str) = ("id-token-key1", "rs256");
+/// Longest `sub` (OpenID Connect Core section 2), bytes.
+const SUBJECT_BYTES_MAX: usize = 255;
+
+/// Generating a key is expensive, and anyone may request the public one.
+static GENERATING: Mutex<()> = Mutex::const_new(());
+
+fn damaged() -> ApiError {
+    SubmitError::Damaged { place: "the key for ID tokens".to_owned() }.into()
+}
+
+async fn stored_key(app: &App) -> Result<Option<IdTokenKey>, ApiError> {
+    let snapshot = app.gateway.runtime.snapshot().await?;
+    let der = notes::one(&*snapshot, KEY_NOTE).await?;
+    der.map(|der| IdTokenKey::from_der(&der).ok_or_else(damaged)).transpose()
+}
+
+async fn key(app: &App) -> Result<IdTokenKey, ApiError> {
+    security(app)?;
+    if let Some(key) = stored_key(app).await? {
+        return Ok(key);
+    }
+    let _generating = GENERATING.lock().await;
+    if let Some(key) = stored_key(app).await? {
+        return Ok(key);
+    }
+    let der = app.gateway.offload.run(IdTokenKey::generate).await.ok().flatten();
+    let der = der.ok_or_else(damaged)?;
+    // Another node may have been faster.
+    let keep_first = |before: Option<&[u8]>| -> Result<Option<Vec<u8>>, SubmitError> {
+        Ok(Some(before.unwrap_or(&der).to_vec()))
+    };
+    app.gateway.runtime.change_note(KEY_NOTE, &keep_first).await?;
+    stored_key(app).await?.ok_or_else(damaged)
+}
+
+/// `GET /.well-known/openid-configuration`.
+pub(super) async fn get_configuration(State(app): AppState, asked: RequestHead) -> Json<Value> {
+    let mut document = configuration(&base_url(&app, &asked));
+    document["subject_types_supported"] = json!(["public"]);
+    document["id_token_signing_alg_values_supported"] = json!(["RS256"]);
+    document["claims_supported"] =
+        json!(["iss", "sub", "aud", "exp", "iat", "auth_time", "nonce", "fhirUser"]);
+    Json(document)
+}
+
+/// `GET /auth/jwks`.
+pub(super) async fn get_keys(State(app): AppState) -> Response {
+    respond(Box::pin(key(&app)).await.map(|key| key.key_set()))
+}
+
+/// The `sub` of a user: the name in the audit log, or its digest if that is not a valid `sub`.
+pub(super) fn subject(principal: &str) -> String {
+    let is_valid = principal.is_ascii() && principal.len() <= SUBJECT_BYTES_MAX;
+    if is_valid { principal.to_owned() } else { digest(principal) }
+}
+
+/// The ID token of an authorization.
+pub(super) async fn id_token(
+    app: &App,
+    delegation: &Delegation,
+    (nonce, expires_at): (Option<String>, u64),
+) -> Result<String, ApiError> {
+    let mut claims = json!({
+        "iss": delegation.app.issuer,
+        "sub": subject(&delegation.principal),
+        "aud": delegation.app.client_id,
+        "iat": now(&app.gateway),
+        "exp": expires_at,
+        "auth_time": delegation.logged_in_at,
+    });
+    for (name, value) in [("nonce", nonce), ("fhirUser", delegation.fhir_user.clone())] {
+        if let Some(value) = value {
+            claims[name] = value.into();
+        }
+    }
+    key(app).await?.sign(&claims).ok_or_else(damaged)
+}
