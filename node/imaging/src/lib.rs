@@ -13,6 +13,9 @@
 //! | `render` | pixels as numbers and as pictures |
 //! | `limits` | every limit, by name |
 
+// Proving that the future of an association is `Send` exceeds the default depth.
+#![recursion_limit = "256"]
+
 pub mod archive;
 pub mod backup;
 pub mod dimse;
