@@ -39,10 +39,30 @@ pub(in crate::server) async fn exchange(
     asked: &RequestHead,
     form: &TokenForm,
 ) -> Result<Value, OAuthError> {
-    let (security, client) = (security(app)?, authenticate(app, asked, form).await?);
+    let security = security(app)?;
     let is_refresh = form.get("grant_type") == Some("refresh_token");
+    // SMART does not require a public app to name itself when it refreshes.
+    let is_anonymous = asked.header("authorization").is_none()
+        && ["client_id", "client_assertion"].iter().all(|name| form.get(name).is_none());
+    let ticket = if is_refresh {
+        sealed::open::<Ticket>(app, form.required("refresh_token")?).await?
+    } else {
+        None
+    };
+    let owner = ticket.as_ref().and_then(|one| security.app(&one.delegation.app.client_id));
+    let client = match owner {
+        Some(owner) if is_anonymous && owner.is_public() => owner,
+        None if is_anonymous && is_refresh => {
+            let failure = Err::<(), _>(ended().reason);
+            let recorded = record_session(app, asked, ("unproven client", "token"), failure).await;
+            return Err(match recorded {
+                Err(error) if error.status != 400 => error.into(),
+                Ok(()) | Err(_) => ended(),
+            });
+        }
+        Some(_) | None => authenticate(app, asked, form).await?,
+    };
     let presented = if is_refresh {
-        let ticket = sealed::open::<Ticket>(app, form.required("refresh_token")?).await?;
         ticket.map(|ticket| (ticket, None)).ok_or_else(ended)
     } else {
         open_code(app, form).await

@@ -190,6 +190,24 @@ async fn refresh_tokens_rotate_and_reuse_revokes_the_authorization() {
 }
 
 #[tokio::test]
+async fn only_a_public_app_can_refresh_without_naming_itself() {
+    let site = Site::new().await;
+    let (ada, scope) = (site.log_in("ada").await, ("scope", "offline_access patient/*.rs"));
+    let public = site.tokens(&ada, scope.1).await;
+    let portal = [("client_id", "portal"), ("client_secret", SECRET)];
+    let code = site.code(&ada, &[portal[0], scope]).await;
+    let confidential = site.redeem(&code, &portal, &[]).await.expect(200);
+    for (token, status) in [
+        (text(&public, "refresh_token"), 200),
+        (text(&confidential, "refresh_token"), 401),
+        ("unknown", 400),
+    ] {
+        let pairs = [("grant_type", "refresh_token"), ("refresh_token", token), ("client_id", "")];
+        site.form("/auth/token", &pairs, &[]).await.expect(status);
+    }
+}
+
+#[tokio::test]
 async fn online_access_ends_with_the_session_and_offline_access_does_not() {
     let site = Site::new().await;
     let ada = site.log_in("ada").await;
