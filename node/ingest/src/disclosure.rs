@@ -14,8 +14,9 @@ use actors_store::Snapshot;
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
 
-pub use self::query::QueryAccess;
 use crate::gateway::{Caller, Gateway, Origin};
+
+pub use self::query::QueryAccess;
 
 /// The decision that the caller may see a patient, except for what is withheld.
 #[derive(Debug, Clone)]

@@ -19,8 +19,9 @@ use crate::gateway::{Caller, Gateway};
 const PRINCIPAL: &str = "node:labels";
 /// The note that records the end of the migration.
 const DONE: (&str, &str) = ("migrations", "document-labels");
-/// The resource types whose labels earlier releases read only from `meta.security`.
-const DOCUMENT_TYPES: [&str; 2] = ["Composition", "DocumentReference"];
+/// The resource types whose labels earlier releases read only from `meta.security`, and Consent,
+/// which they ignored with the scope `research`.
+const DOCUMENT_TYPES: [&str; 3] = ["Composition", "Consent", "DocumentReference"];
 /// How often a patient is tried who changes meanwhile.
 const ATTEMPTS_MAX: usize = 3;
 
@@ -100,7 +101,9 @@ async fn relabelled(
     };
     let marks = extract(&resource, &context).marks.unwrap_or_default();
     let known = state.marks.get(key).map_or(&[][..], |marks| &marks.labels);
-    if marks.labels.iter().all(|label| known.contains(label)) {
+    let has_consent = state.marks.get(key).is_some_and(|marks| marks.consent.is_some());
+    let lacks_consent = marks.consent.is_some() && !has_consent;
+    if !lacks_consent && marks.labels.iter().all(|label| known.contains(label)) {
         return Ok(None);
     }
     let facts = ResourceFacts { digest: meta.digest, ..ResourceFacts::default() };

@@ -1,12 +1,14 @@
 //! Consents, labels and erasures in the places that a query does not reach.
 
-use actors_patient::Patient;
-use actors_patient::command::Command;
+use actors_core::ERASE;
 use node_env::real::RealRng;
+use node_ingest::gateway::Origin;
 use node_lake::delta::read_state;
 use node_lake::dormant::DormantLake;
 use node_lake::privacy::Protection;
 use node_lake::research::{Dates, copies_of, copy};
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::ids::{CommandId, MessageDigest, SourceId};
 use serde_json::json;
 
 use crate::world::{World, caller, condition, patient};
@@ -71,7 +73,12 @@ async fn an_erasure_reaches_a_lake_that_is_switched_off_key_1() {
     world.put([condition("c", "a", "I10"), condition("d", "b", "J45")]).await;
     world.harvest().await;
     let gateway = &world.gateway;
-    gateway.ask::<Patient>(&caller(), gateway.patient("a"), Command::Erase).await.unwrap();
+    // This store has no keys to destroy; the lake follows the audit record.
+    let (source, command_id) = (SourceId::new("test"), CommandId::new("erase"));
+    let origin = Origin { source, command_id, content: MessageDigest::default(), message: None };
+    let erased = (AuditAction::Delete, ERASE, AuditOutcome::Done);
+    let record = gateway.draft(&caller(), &origin, gateway.patient("a"), erased);
+    gateway.runtime.record(record, Vec::new()).await.unwrap();
     DormantLake::new(gateway.clone(), world.files("lake")).catch_up().await.unwrap();
     for table in ["people/patient", "findings/view_condition", "privacy/patient_access"] {
         assert_eq!(size(&world, table), (1, 0), "{table}");

@@ -25,6 +25,8 @@ const CONFIDENTIALITY_OID: &str = "urn:oid:2.16.840.1.113883.5.25";
 const DOCUMENT_CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v2-0272";
 /// The code system of why something is sensitive.
 pub const SENSITIVITY: &str = "http://terminology.hl7.org/CodeSystem/v3-ActCode";
+/// The purpose of use for research.
+const RESEARCH: &str = "HRESCH";
 /// What `Consent.provision.action` has for looking at data.
 const LOOKS: [&str; 3] = ["access", "use", "disclose"];
 /// Elements of a rule that narrow it by what is not known when somebody asks.
@@ -36,7 +38,10 @@ pub(super) fn marks(resource: &Resource) -> Option<AccessMarks> {
     let labels = labels(value);
     let is_consent = resource.resource_type() == "Consent" && is_in_force(value);
     let consent = if is_consent { Some(consent(value)?) } else { None };
-    let consent = consent.filter(|rule| *rule != Provision::default());
+    let consent = match has_scope(value, &["research"]) {
+        true => consent.and_then(research_refusal),
+        false => consent.filter(|rule| *rule != Provision::default()),
+    };
     Some(AccessMarks { labels, consent })
 }
 
@@ -100,11 +105,28 @@ fn codes(codeables: &[Value]) -> impl Iterator<Item = &str> {
     codings.map(|coding| text(coding, "code"))
 }
 
-/// Consents to take part in research or treatment are not about who may see the record.
-fn is_in_force(value: &Value) -> bool {
+fn has_scope(value: &Value, scopes: &[&str]) -> bool {
     let scope = value.get("scope").map(std::slice::from_ref).unwrap_or_default();
-    text(value, "status") == "active"
-        && codes(scope).all(|code| !matches!(code, "research" | "treatment" | "adr"))
+    codes(scope).any(|code| scopes.contains(&code))
+}
+
+/// Consents to treatment and advance directives are not about who may see the record.
+fn is_in_force(value: &Value) -> bool {
+    text(value, "status") == "active" && !has_scope(value, &["treatment", "adr"])
+}
+
+/// What a consent with the scope `research` refuses, for that purpose alone. An agreement to take
+/// part in a study grants no access.
+fn research_refusal(mut rule: Provision) -> Option<Provision> {
+    if !rule.purposes.is_empty() && !rule.purposes.iter().any(|purpose| purpose == RESEARCH) {
+        return None;
+    }
+    rule.purposes = vec![RESEARCH.to_owned()];
+    if rule.stance != ConsentDecision::Deny {
+        rule.stance = ConsentDecision::Unstated;
+        rule.exceptions = rule.exceptions.into_iter().filter_map(research_refusal).collect();
+    }
+    (rule.stance == ConsentDecision::Deny || !rule.exceptions.is_empty()).then_some(rule)
 }
 
 fn consent(value: &Value) -> Option<Provision> {
@@ -209,6 +231,19 @@ mod tests {
         assert_eq!((rule.stance, rule.purposes.len()), (ConsentDecision::Deny, 2));
         assert!(rule.from > Timestamp::MIN && rule.until == Timestamp::MAX);
         assert_eq!(rule.exceptions[0].actors, ["ada", "grace"]);
+    }
+
+    #[test]
+    fn a_research_consent_can_only_refuse_research() {
+        let of = |kind: &str| {
+            let marks = marks_of(json!({
+                "resourceType": "Consent", "status": "active", "provision": { "type": kind },
+                "scope": { "coding": [{ "code": "research" }] },
+            }));
+            marks.unwrap().consent.map(|rule| (rule.stance, rule.purposes))
+        };
+        assert_eq!(of("deny"), Some((ConsentDecision::Deny, vec![RESEARCH.to_owned()])));
+        assert_eq!(of("permit"), None);
     }
 
     #[test]
