@@ -1,30 +1,80 @@
-//! SMART on FHIR scopes (v2, and the words of v1): what an application may do at most, whatever its
-//! user may. They only ever narrow what policies allow.
+//! SMART on FHIR scopes, versions 1 and 2: their syntax, and what they mean. Scopes only restrict
+//! what policies allow.
 
-use actors_core::access::Ask;
-use actors_core::entity::resource_type;
-use schema_types::audit::AuditAction;
-use schema_types::ids::EntityKind;
+mod decision;
+
+use actors_core::Grant;
+use percent_encoding::percent_decode_str;
+use schema_r4::definitions::resource_types;
+use schema_r4::search::{Handling, Query};
+
+pub(crate) use decision::reaches;
 
 /// Scopes that one token may name (LIM-1).
 pub const SCOPES_MAX: usize = 256;
+/// Search parameters that shape a result instead of selecting resources.
+const RESULT_PARAMETERS: [&str; 14] = [
+    "_after",
+    "_contained",
+    "_containedType",
+    "_count",
+    "_elements",
+    "_format",
+    "_include",
+    "_offset",
+    "_pretty",
+    "_revinclude",
+    "_sort",
+    "_summary",
+    "_total",
+    "_type",
+];
 
-/// A clinical scope, such as `patient/Observation.rs`.
+/// Whose data a scope is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct ClinicalScope<'a> {
-    /// Whether it reaches one patient only.
-    is_patients: bool,
-    /// `*` for all.
-    resource_type: &'a str,
-    /// Letters of `cruds`.
-    actions: &'a str,
+pub enum Context {
+    /// The patient in context, and the records merged with that patient's.
+    Patient,
+    /// All that the user may access.
+    User,
+    /// All that the client may access.
+    System,
 }
 
-impl<'a> ClinicalScope<'a> {
-    /// Nothing for words that are no clinical scope (`openid`), and for those with search
-    /// parameters: what is not understood must not give more than was meant.
-    fn parse(text: &'a str) -> Option<Self> {
-        let (context, rest) = text.split_once('/')?;
+/// A scope for resources, such as `patient/Observation.rs?category=laboratory`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Scope<'a> {
+    /// Whose data.
+    pub context: Context,
+    /// `*` for all.
+    pub resource_type: &'a str,
+    /// Letters of `cruds`.
+    pub actions: &'a str,
+    /// Search parameters that a resource must match, as written; may be empty.
+    pub filter: &'a str,
+}
+
+impl<'a> Scope<'a> {
+    /// Parses and validates a scope. Returns `None` for other words (`openid`), and for a scope
+    /// with an unknown resource type or search parameter.
+    #[must_use]
+    pub fn parse(text: &'a str) -> Option<Self> {
+        let scope = Self::split(text)?;
+        resource_types().iter().any(|name| scope.applies_to(name)).then_some(scope)
+    }
+
+    /// The scopes of a grant, which were validated when it was made.
+    pub fn all(grant: &'a Grant) -> impl Iterator<Item = Self> {
+        grant.scopes.iter().flatten().filter_map(|text| Self::split(text))
+    }
+
+    fn split(text: &'a str) -> Option<Self> {
+        let (head, filter) = match text.split_once('?') {
+            Some((_, "")) => return None,
+            Some(parts) => parts,
+            None => (text, ""),
+        };
+        let (context, rest) = head.split_once('/')?;
         let (resource_type, actions) = rest.split_once('.')?;
         let actions = match actions {
             "*" => "cruds",
@@ -33,115 +83,109 @@ impl<'a> ClinicalScope<'a> {
             letters if is_in_order(letters) => letters,
             _ => return None,
         };
-        let is_type = resource_type == "*"
-            || (resource_type.starts_with(|first: char| first.is_ascii_uppercase())
-                && resource_type.chars().all(|letter| letter.is_ascii_alphabetic()));
-        let is_patients = match context {
-            "patient" => true,
-            "user" | "system" => false,
+        let context = match context {
+            "patient" => Context::Patient,
+            "user" => Context::User,
+            "system" => Context::System,
             _ => return None,
         };
-        is_type.then_some(Self { is_patients, resource_type, actions })
+        Some(Self { context, resource_type, actions, filter })
+    }
+
+    /// Whether it names a type, or all types.
+    #[must_use]
+    pub fn names(&self, resource_type: &str) -> bool {
+        self.resource_type == "*" || self.resource_type == resource_type
+    }
+
+    /// Whether it names a type that has all of its search parameters.
+    #[must_use]
+    pub fn applies_to(&self, resource_type: &str) -> bool {
+        let is_search = |pairs: Vec<(String, String)>| {
+            Query::parse(Some(resource_type), &pairs, Handling::Strict)
+                .is_ok_and(|query| !query.conditions.is_empty())
+        };
+        self.names(resource_type)
+            && (self.filter.is_empty() || self.parameters().is_some_and(is_search))
+    }
+
+    /// Whether it has at least one of these letters.
+    #[must_use]
+    pub fn has_any(&self, actions: &str) -> bool {
+        actions.chars().any(|letter| self.actions.contains(letter))
+    }
+
+    /// The decoded names and values of its filter; `None` if one is not a condition.
+    #[must_use]
+    pub fn parameters(&self) -> Option<Vec<(String, String)>> {
+        let decode = |text: &str| {
+            let text = text.replace('+', " ");
+            percent_decode_str(&text).decode_utf8().ok().map(std::borrow::Cow::into_owned)
+        };
+        let pair = |pair: &str| {
+            let (name, value) = pair.split_once('=')?;
+            let (name, value) = (decode(name)?, decode(value)?);
+            let is_condition = !RESULT_PARAMETERS.contains(&name.split(':').next()?);
+            is_condition.then_some((name, value))
+        };
+        self.filter.split('&').map(pair).collect()
+    }
+
+    /// Whether some of `limits` together allow all that this scope does.
+    #[must_use]
+    pub fn is_covered_by(&self, limits: &[Scope<'_>]) -> bool {
+        let is_wider = |limit: &Scope<'_>| {
+            let is_stated = |condition| self.filter.split('&').any(|own| own == condition);
+            limit.context == self.context
+                && limit.names(self.resource_type)
+                && (limit.filter.is_empty() || limit.filter.split('&').all(is_stated))
+        };
+        let is_allowed =
+            |letter| limits.iter().any(|limit| limit.actions.contains(letter) && is_wider(limit));
+        self.actions.chars().all(is_allowed)
     }
 }
 
-/// SMART wants the letters in the order of `cruds`, each once.
+/// SMART requires the letters in the order of `cruds`, each once.
 fn is_in_order(letters: &str) -> bool {
     let mut rest = "cruds".chars();
     !letters.is_empty() && letters.chars().all(|letter| rest.any(|known| known == letter))
 }
 
-/// The clinical scopes among the words of a token or a request.
+/// The valid resource scopes among the words of a token or a request.
 #[must_use]
 pub fn clinical(words: &str) -> Vec<String> {
-    let clinical = words.split_whitespace().filter(|word| ClinicalScope::parse(word).is_some());
+    let clinical = words.split_whitespace().filter(|word| Scope::parse(word).is_some());
     clinical.take(SCOPES_MAX).map(str::to_owned).collect()
 }
 
-/// Whether words name anything clinical, understood or not: who asks for that is bound by it.
+/// Whether the words include a SMART scope, valid or not. Such a token is restricted to its valid
+/// resource scopes, even if it has none.
 pub(crate) fn is_bound(words: &str) -> bool {
-    let contexts = ["patient/", "user/", "system/"];
-    words.split_whitespace().any(|word| contexts.iter().any(|context| word.starts_with(context)))
+    let is_smart = |word: &str| {
+        let first = word.split('/').next();
+        matches!(first, Some("launch" | "fhirUser"))
+            || word.contains('/') && matches!(first, Some("patient" | "user" | "system"))
+    };
+    words.split_whitespace().any(is_smart)
 }
 
-fn letter(ask: &Ask<'_>) -> char {
-    match ask.action {
-        AuditAction::Create => 'c',
-        AuditAction::Read if ask.operation.starts_with("fhir-search") => 's',
-        AuditAction::Read => 'r',
-        AuditAction::Update | AuditAction::Execute => 'u',
-        AuditAction::Delete => 'd',
+/// Whether the scopes of `grant` allow all that those of `other` do.
+#[must_use]
+pub fn includes(grant: &Grant, other: &Grant) -> bool {
+    if grant.scopes.is_none() {
+        return true;
     }
-}
-
-/// Whether the scopes of a grant reach as far as what is asked; without scopes nothing is bound.
-pub(crate) fn reaches(ask: &Ask<'_>) -> bool {
-    let Some(scopes) = &ask.grant.scopes else { return true };
-    // What is about no single type needs a scope for all of them.
-    let (letter, resource_type) = (letter(ask), resource_type(ask.operation));
-    let is_own_patient = ask.entity.kind() == EntityKind::Patient
-        && !ask.grant.patient.is_empty()
-        && ask.entity.key() == ask.grant.patient;
-    scopes.iter().filter_map(|scope| ClinicalScope::parse(scope)).any(|scope| {
-        (!scope.is_patients || is_own_patient)
-            && (scope.resource_type == "*" || resource_type == Some(scope.resource_type))
-            && scope.actions.contains(letter)
-    })
+    let is_same_patient = grant.patient == other.patient;
+    let limits = Scope::all(grant).filter(|one| is_same_patient || one.context != Context::Patient);
+    let limits: Vec<Scope<'_>> = limits.collect();
+    if other.scopes.is_none() {
+        let all = |context| Scope { context, resource_type: "*", actions: "rs", filter: "" };
+        return [Context::User, Context::System].map(all).iter().any(|s| s.is_covered_by(&limits));
+    }
+    Scope::all(other).all(|scope| scope.is_covered_by(&limits))
 }
 
 #[cfg(test)]
-mod tests {
-    use actors_core::{Facts, Grant};
-    use schema_types::ids::{EntityId, PrincipalId, TenantId};
-    use schema_types::privacy::ConsentDecision;
-
-    use super::*;
-
-    fn is_reached(scopes: &str, action: AuditAction, operation: &str, patient: &str) -> bool {
-        let grant =
-            Grant { scopes: Some(clinical(scopes)), patient: "p1".to_owned(), ..Grant::default() };
-        reaches(&Ask {
-            principal: &PrincipalId::new("app"),
-            grant: &grant,
-            purpose: "TREAT",
-            action,
-            operation,
-            entity: &EntityId::new(TenantId::new("t"), EntityKind::Patient, patient),
-            facts: &Facts::default(),
-            consent: ConsentDecision::Unstated,
-        })
-    }
-
-    #[test]
-    fn scopes_are_bound_to_types_actions_and_the_patient() {
-        use AuditAction::{Create, Delete, Read, Update};
-        let cells = [
-            ("user/Observation.rs", Read, "fhir-read Observation", "p2", true),
-            ("user/Observation.r", Read, "fhir-search Observation", "p2", false),
-            ("user/Observation.rs", Read, "fhir-read Condition", "p2", false),
-            ("user/Observation.rs", Create, "fhir-create Observation", "p2", false),
-            ("system/*.cruds", Delete, "fhir-delete Observation", "p2", true),
-            ("system/*.read", Read, "show", "p2", true),
-            ("system/*.write", Update, "adt-a01", "p2", true),
-            // The whole record is more than one type.
-            ("user/Observation.rs", Read, "show", "p2", false),
-            ("patient/Observation.rs", Read, "fhir-read Observation", "p1", true),
-            ("patient/Observation.rs", Read, "fhir-read Observation", "p2", false),
-            // Finer than what is understood gives nothing.
-            (
-                "user/Observation.rs?category=vital-signs",
-                Read,
-                "fhir-read Observation",
-                "p2",
-                false,
-            ),
-            ("user/Observation.sr", Read, "fhir-read Observation", "p2", false),
-            ("openid fhirUser", Read, "fhir-read Observation", "p2", false),
-        ];
-        for (scopes, action, operation, patient, wanted) in cells {
-            let found = is_reached(scopes, action, operation, patient);
-            assert_eq!(found, wanted, "{scopes}: {operation} of {patient}");
-        }
-        assert!(is_bound("openid user/Observation.rs?x=1") && !is_bound("openid profile"));
-    }
-}
+#[path = "scope_test.rs"]
+mod tests;

@@ -11,8 +11,8 @@ use schema_r4::definitions::SearchKind;
 use schema_types::error_code::ErrorCode;
 
 use super::conditional;
+use super::exchange::Exchange;
 use crate::error::ApiError;
-use crate::gateway::Gateway;
 
 /// A resource type and a query.
 pub(super) type Condition = (&'static str, String);
@@ -144,13 +144,13 @@ impl ConditionResults {
     /// A transient failure. A condition that is invalid concerns its entry only.
     pub(super) async fn search(
         &mut self,
-        (gateway, snapshot): (&Gateway, &dyn Snapshot),
+        (exchange, snapshot): (&Exchange, &dyn Snapshot),
         condition: &Condition,
     ) -> Result<(), ApiError> {
         if self.searched.contains_key(condition) || self.created.contains_key(condition) {
             return Ok(());
         }
-        match conditional::matches(gateway, snapshot, condition.0, &condition.1).await {
+        match conditional::matches(exchange, snapshot, condition.0, &condition.1).await {
             Err(error) if error.is_transient() => return Err(error),
             result => self.searched.insert(condition.clone(), result),
         };
@@ -176,6 +176,10 @@ impl ConditionResults {
                 Err(problem.with_issue_type("multiple-matches"))
             }
             Some(Ok(ids)) => Ok(ids.first().map(String::as_str)),
+            Some(Err(error)) if error.code == ErrorCode::AccessDenied => {
+                let problem = FhirError::new(error.code, place, error.message.clone());
+                Err(problem.with_status(error.status).with_issue_type("forbidden"))
+            }
             Some(Err(error)) => Err(FhirError::new(error.code, place, error.message.clone())),
             None => Ok(None),
         }

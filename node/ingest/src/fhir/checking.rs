@@ -127,7 +127,8 @@ async fn check(
         return Ok(json_response(200, &schema_fhir::outcome::refusal(&[problem])));
     }
     let base_url = base_url(app, asked);
-    let searcher = Searcher::new(gateway, caller, &base_url);
+    let user = super::scopes::without_scopes(caller);
+    let searcher = Searcher::new(gateway, &user, &base_url);
     let known = Known::load(&searcher, &resource, wanted.profile.as_deref()).await?;
     let profile = wanted.profile;
     let outcome = consult(gateway, move |terminology| {

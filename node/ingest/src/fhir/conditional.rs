@@ -1,5 +1,6 @@
 //! Searches inside writes: `If-None-Exist`, conditional updates and conditional references. They
-//! find what is there, whoever writes: what somebody may not see is not made a second time.
+//! find what is there, whoever writes: what somebody may not see is not made a second time. Only
+//! the scopes of a token limit them.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +9,7 @@ use actors_patient::Patient;
 use actors_store::Snapshot;
 use serde_json::Value;
 
+use super::exchange::Exchange;
 use super::search::{Searcher, matches as search};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
@@ -31,7 +33,7 @@ pub(super) fn query_of<'a>(resource_type: &str, condition: &'a str) -> &'a str {
 /// # Errors
 /// `MED-FHIR-004` for a query that no search would take; too costly when it finds too many.
 pub(crate) async fn matches(
-    gateway: &Gateway,
+    Exchange { gateway, caller, .. }: &Exchange,
     snapshot: &dyn Snapshot,
     resource_type: &str,
     query: &str,
@@ -40,7 +42,7 @@ pub(crate) async fn matches(
     if pairs.is_empty() {
         return Err(ApiError::bad_request("a condition names at least one search parameter"));
     }
-    let mut ids = found(gateway, resource_type, &pairs).await?;
+    let mut ids = found_for(gateway, Some(caller), resource_type, &pairs).await?;
     if resource_type == "Patient" && (2..=MERGED_RECORDS_MAX).contains(&ids.len()) {
         // A record and one that is merged into it are one patient.
         for id in ids.clone() {
@@ -64,8 +66,19 @@ pub(crate) async fn found(
     resource_type: &str,
     pairs: &[(String, String)],
 ) -> Result<Vec<String>, ApiError> {
+    found_for(gateway, None, resource_type, pairs).await
+}
+
+/// The same within the scopes of the client that writes, if it has any.
+async fn found_for(
+    gateway: &Gateway,
+    writer: Option<&Caller>,
+    resource_type: &str,
+    pairs: &[(String, String)],
+) -> Result<Vec<String>, ApiError> {
     let caller = Caller { authority: Authority::Internal, ..Caller::unproven("fhir", "TREAT") };
-    let searcher = Searcher::new(gateway, &caller, "");
+    let mut searcher = Searcher::new(gateway, &caller, "");
+    searcher.writer = writer;
     Box::pin(search(&searcher, resource_type, pairs, MATCHES_MAX)).await
 }
 

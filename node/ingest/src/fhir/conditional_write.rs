@@ -36,11 +36,11 @@ fn several() -> ApiError {
 /// # Errors
 /// 412 when there are several.
 pub(super) async fn only_match(
-    gateway: &Gateway,
+    exchange: &Exchange,
     snapshot: &dyn Snapshot,
     (resource_type, query): (&str, &str),
 ) -> Result<Option<String>, ApiError> {
-    let mut found = conditional::matches(gateway, snapshot, resource_type, query).await?;
+    let mut found = conditional::matches(exchange, snapshot, resource_type, query).await?;
     let only = found.pop();
     if found.is_empty() { Ok(only) } else { Err(several()) }
 }
@@ -58,7 +58,7 @@ pub(super) async fn update(
     let gateway = &exchange.gateway;
     for _ in 0..RACES_MAX {
         let snapshot = gateway.runtime.snapshot().await?;
-        let found = only_match(gateway, &*snapshot, (resource_type, query)).await?;
+        let found = only_match(exchange, &*snapshot, (resource_type, query)).await?;
         let mut resource = sent.clone();
         let (mode, claim) = match (&found, &own_id) {
             (Some(found), Some(own)) if found != own => {
@@ -118,7 +118,7 @@ pub(super) async fn patch_match(
 ) -> Result<WriteResult, ApiError> {
     let gateway = &exchange.gateway;
     let snapshot = gateway.runtime.snapshot().await?;
-    let found = only_match(gateway, &*snapshot, (resource_type, query)).await?;
+    let found = only_match(exchange, &*snapshot, (resource_type, query)).await?;
     drop(snapshot);
     let Some(id) = found else {
         let reason = "the condition finds no resource";
@@ -140,7 +140,7 @@ pub(super) async fn delete_matches(
     let gateway = &exchange.gateway;
     for _ in 0..RACES_MAX {
         let snapshot = gateway.runtime.snapshot().await?;
-        let found = conditional::matches(gateway, &*snapshot, resource_type, &condition).await?;
+        let found = conditional::matches(exchange, &*snapshot, resource_type, &condition).await?;
         let key =
             |id: &String| ResourceKey { resource_type: resource_type.to_owned(), id: id.clone() };
         if found.len() > most {

@@ -19,6 +19,7 @@ use serde_json::Value;
 use super::path::{key, known_type};
 use super::prefer::Preferences;
 use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
+use super::scopes::{READ, SEARCH, Scopes};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
 use crate::http::app::App;
@@ -116,16 +117,19 @@ pub(super) async fn history(
         Some(token) => Some(question::place(&listing.place(token).await?)?),
         None => None,
     };
+    let scopes = Scopes::of(gateway, caller);
     let page: HistoryPage = match of {
         HistoryOf::Resource(key) => {
+            scopes.require(&key.resource_type, READ).await?;
             timeline::of_resource((gateway, caller), key.clone(), &question, after).await?
         }
         HistoryOf::Type(name) => {
+            scopes.require(name, SEARCH).await?;
             timeline::of_types((gateway, caller), &[name], &question, after).await?
         }
         HistoryOf::All => {
-            let names = schema_r4::definitions::resource_types();
-            timeline::of_types((gateway, caller), names, &question, after).await?
+            let names = scopes.require_types(&[], SEARCH).await?;
+            timeline::of_types((gateway, caller), &names, &question, after).await?
         }
     };
     let next = match page.next {

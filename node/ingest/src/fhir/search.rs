@@ -4,12 +4,15 @@
 
 mod access;
 mod asked;
+pub(crate) mod audit_log;
+mod criteria;
 mod gather;
 mod include;
 mod judge;
 mod library;
 mod lookup;
 mod records;
+mod scoped;
 mod searchset;
 mod sorted;
 mod stream;
@@ -35,6 +38,7 @@ use crate::gateway::{Caller, Gateway};
 use crate::pages::Listing;
 
 pub(crate) use access::{all_rows, ask_patient, retired_into, shown};
+pub(crate) use criteria::Criteria;
 pub(crate) use library::{FoundMatch, Library};
 
 /// Who searches, and under which URL the answer's links stand.
@@ -46,6 +50,8 @@ pub(crate) struct Searcher<'a> {
     pub(crate) handling: Handling,
     /// Whether the Bundle goes to a client, which can tell a warning from a match.
     pub(super) takes_warnings: bool,
+    /// For the condition of a write: the client, whose scopes apply instead of those of `caller`.
+    pub(super) writer: Option<&'a Caller>,
     /// Who was asked for which type, and so recorded the access.
     asked: Mutex<BTreeSet<(EntityId, String)>>,
 }
@@ -53,7 +59,8 @@ pub(crate) struct Searcher<'a> {
 impl<'a> Searcher<'a> {
     pub(crate) const fn new(gateway: &'a Gateway, caller: &'a Caller, base_url: &'a str) -> Self {
         let asked = Mutex::new(BTreeSet::new());
-        Self { gateway, caller, base_url, handling: Handling::Strict, takes_warnings: false, asked }
+        let (handling, writer) = (Handling::Strict, None);
+        Self { gateway, caller, base_url, handling, takes_warnings: false, writer, asked }
     }
 
     /// Notes that an entity was asked, and so recorded the access.
@@ -133,14 +140,29 @@ pub(crate) async fn search_in(
     let operation = format!("fhir-search {name}");
     let place = (gateway.directory(name), operation.as_str());
     let mut query = asked::parse(searcher, scope.searched(), pairs).await?;
-    check_purpose(gateway, caller, place.clone()).await?;
     let mut library = Library::open(searcher).await?;
+    Box::pin(library.check_scopes(scope, &mut query)).await?;
+    let has_log =
+        scope == Scope::Type(audit_log::AUDIT_EVENT) && audit_log::may_search(gateway, caller);
+    if has_log {
+        audit_log::check(gateway, caller).await?;
+    } else {
+        check_purpose(gateway, caller, place.clone()).await?;
+    }
     asked::name_people(&library, &mut query).await?;
     library.dates = asked::dates(&query);
     let is_text = |(name, _): &(String, String)| matches!(name.as_str(), "_text" | "_content");
     library.reads_texts = query.applied.iter().any(is_text);
     if let Scope::Compartment(of, id, _) = scope {
         within(&mut query, of, id);
+        if of == "Patient" && library.scopes.is_restricted() {
+            // An app's patient includes the records that are merged with it.
+            asked::name_people(&library, &mut query).await?;
+        }
+    }
+    library.narrow_types(&mut query).await?;
+    if has_log {
+        return Box::pin(audit_log::search(&library, &query)).await;
     }
     let found = answer(&library, scope, &query).await;
     if searcher.asked_nobody() {
@@ -205,6 +227,7 @@ pub(crate) async fn found(
 ) -> Result<Vec<Arc<FoundMatch>>, ApiError> {
     let mut query = asked::parse(searcher, Some(resource_type), pairs).await?;
     let library = Library::open(searcher).await?;
+    Box::pin(library.check_scopes(Scope::Type(resource_type), &mut query)).await?;
     asked::name_people(&library, &mut query).await?;
     Box::pin(library.all(&query.types, &query, matches_max)).await
 }

@@ -15,13 +15,14 @@ use schema_types::ids::{EntityId, MessageDigest, SourceId};
 
 use super::backoff::Backoff;
 use super::body::read_body;
-use super::exchange::Exchange;
+use super::exchange::{Exchange, Prefer};
 use super::patch::{self, Patch};
 use super::path::{key, known_type};
 use super::prefer::Preferences;
 use super::read::check_purpose_and;
 use super::refuse::{self, RequestTarget};
 use super::respond;
+use super::scopes::writes::{check_request, may_return};
 use super::write::WriteResult;
 use super::{bundle, conditional_write, telemedicine, write};
 use crate::arrivals::{self, Arrival};
@@ -151,6 +152,7 @@ async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, 
     let operation = format!("fhir-{} {}", sent.method.to_lowercase(), operand(&parts));
     let entity = exchange.gateway.directory(operand(&parts));
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
+    check_request(exchange, &sent.method, &parts).await?;
     let may = may_write(exchange, &sent.method, (&entity, &operation));
     check_purpose_and(may, gateway, caller, (entity, &operation)).await?;
     crate::test_data::check_source(gateway, &exchange.source).await?;
@@ -169,6 +171,10 @@ async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, 
     } else {
         write_one(exchange, sent, &parts, if_match).boxed().await?
     };
+    let is_patch = sent.method == "PATCH" || parts.last() == Some(&"$attend");
+    if is_patch && !may_return(exchange, &written).boxed().await {
+        exchange.prefer = Some(Prefer::Minimal);
+    }
     respond::written(exchange, written).await
 }
 

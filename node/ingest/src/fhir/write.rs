@@ -131,7 +131,7 @@ async fn try_to_create(
     if let Some(stated) = if_none_exist {
         let query = super::conditional::query_of(resource_type, stated);
         let condition = (resource_type, query);
-        if let Some(id) = conditional_write::only_match(gateway, &*snapshot, condition).await? {
+        if let Some(id) = conditional_write::only_match(exchange, &*snapshot, condition).await? {
             crate::test_data::check_found(gateway, resource)?;
             let sent = (resource, Intent::Registration);
             super::whom::check_condition((gateway, &*snapshot), (&id, query), sent).await?;

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::change::{Action, Change, changes};
 use super::limits::{EVENTS_KEPT_MAX, EVENTS_PER_TURN_MAX, RECORDS_PER_TURN_MAX};
-use super::owner::may_see;
+use super::owner::may_see_version;
 use super::rows::{self, Happened, Registration, Tail};
 use super::terms::Terms;
 use super::topic::Happening;
@@ -221,8 +221,10 @@ async fn look(
         }
         let Some(subject) = subject(gateway, snapshot, &change).await? else { continue };
         for one in hearing {
-            let what = (&change.owner, &change.key);
-            if one.is_met_by(&subject) && may_see((gateway, snapshot), &one.caller, what).await? {
+            let what = (&change.owner, &change.key, change.version);
+            if one.is_met_by(&subject)
+                && may_see_version((gateway, snapshot), &one.caller, what).await?
+            {
                 let events = found.by_subscription.entry(one.id.clone()).or_default();
                 events.push((change.owner.clone(), happened(&change)));
                 found.total += 1;

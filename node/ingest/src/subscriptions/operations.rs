@@ -30,6 +30,7 @@ use super::topic::{TOPICS, Topic};
 use crate::error::ApiError;
 use crate::fhir::read;
 use crate::fhir::respond::{base_url, check_accept, json_response};
+use crate::fhir::scopes::includes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
@@ -208,7 +209,10 @@ async fn own(app: &App, asked: &RequestHead) -> Result<Vec<(String, Registration
     read::accessed(gateway, &asked.caller, place).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let all = rows::registrations(&*snapshot, &gateway.tenant).await?;
-    Ok(all.into_iter().filter(|(_, one)| one.principal == asked.caller.principal).collect())
+    let is_own = |one: &Registration| {
+        one.principal == asked.caller.principal && includes(&asked.caller, &one.authority)
+    };
+    Ok(all.into_iter().filter(|(_, one)| is_own(one)).collect())
 }
 
 async fn all_status(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {

@@ -12,12 +12,13 @@ use serde_json::{Value, json};
 
 use super::limits::NOTICE_BYTES_MAX;
 use super::notice::Told;
-use super::owner::may_see;
+use super::owner::may_see_version;
 use super::rows::{Event, Happened};
 use super::terms::Content;
 use crate::error::ApiError;
 use crate::feed;
 use crate::fhir::read;
+use crate::fhir::scopes::for_fhir;
 use crate::gateway::{Caller, Gateway};
 
 /// Reads events for somebody: at least one, and as many more as one notification holds.
@@ -29,6 +30,7 @@ pub(super) async fn tell(
     content: Content,
     events: Vec<Event>,
 ) -> Result<Vec<Told>, ApiError> {
+    let caller = &for_fhir(gateway, caller).await?;
     let (mut told, mut bytes) = (Vec::with_capacity(events.len()), 0);
     for event in events {
         let number = event.number;
@@ -57,7 +59,7 @@ async fn tell_one(
     let key = ResourceKey { resource_type, id };
     let bare = Told { number, at, ..Told::default() };
     let snapshot = gateway.runtime.snapshot().await?;
-    if !may_see((gateway, &*snapshot), caller, (&owner, &key)).await? {
+    if !may_see_version((gateway, &*snapshot), caller, (&owner, &key, version)).await? {
         return Ok(bare);
     }
     drop(snapshot);

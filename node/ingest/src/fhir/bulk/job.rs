@@ -2,6 +2,7 @@
 //! Files hold no resources: they are rendered from the store when they are fetched, so that an
 //! erased patient is in none (KEY-1).
 
+use actors_core::Authority;
 use actors_runtime::SubmitError;
 use actors_store::{Mutation, Snapshot};
 use schema_types::ids::{EntityId, EntityKind, TenantId};
@@ -51,6 +52,9 @@ pub(super) struct ExportJob {
     pub(super) request: ExportRequest,
     pub(super) principal: String,
     pub(super) purpose: String,
+    /// That of the kick-off request; earlier releases did not store it.
+    #[serde(default)]
+    pub(super) authority: Option<Authority>,
     /// Everything that was stored until then is in it, and nothing else.
     pub(super) at: i64,
     pub(super) state: JobState,

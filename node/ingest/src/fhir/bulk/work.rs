@@ -141,7 +141,7 @@ fn take(job: &mut ExportJob, part: &[PartOwner]) {
     }
 }
 
-/// Names all who are in the files, as many as fit in a record.
+/// Lists all patients who are in the files in the audit log.
 async fn name_all(exporter: &Exporter, id: &str, job: &ExportJob) -> Result<(), SubmitError> {
     let Exporter { gateway, caller, .. } = exporter;
     let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
@@ -179,6 +179,7 @@ mod tests {
             request: request.unwrap_or_else(|_| panic!("nothing is asked")),
             principal: String::new(),
             purpose: String::new(),
+            authority: None,
             at: 0,
             state: JobState::Working,
             place: WalkPlace::default(),

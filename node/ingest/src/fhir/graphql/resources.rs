@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::error::ApiError;
 use crate::fhir::read::read;
+use crate::fhir::scopes::{READ, Scopes};
 use crate::fhir::search::{Searcher, search};
 use crate::fhir::whole_search::{all, matches, next_page};
 
@@ -68,6 +69,13 @@ impl<'a> Resources<'a> {
         }
         read.insert(key, found.clone());
         Ok(found)
+    }
+
+    /// The same for a resource that the query names, whose type must be in scope.
+    pub(super) async fn named(&self, key: ResourceKey) -> Result<Option<Arc<Value>>, ApiError> {
+        let scopes = Scopes::of(self.searcher.gateway, self.searcher.caller);
+        scopes.require(&key.resource_type, READ).await?;
+        self.one(key).await
     }
 
     /// What a Reference within a resource leads to.

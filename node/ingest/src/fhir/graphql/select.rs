@@ -335,7 +335,7 @@ impl<'a> Selecting<'a> {
                 let id = pairs.iter().find(|(name, _)| name == "id" || name == "_id");
                 let (_, id) = id.ok_or_else(|| wrong("a resource is asked for by its id"))?;
                 let key = ResourceKey { resource_type: of.to_owned(), id: id.clone() };
-                let found = self.resources.one(key).await?;
+                let found = self.resources.named(key).await?;
                 (found.map(|found| (*found).clone()).into_iter().collect(), false)
             }
             Asked::List(of) => (self.resources.list(of, pairs).await?, true),

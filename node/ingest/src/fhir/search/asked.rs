@@ -152,7 +152,7 @@ pub(super) async fn name_people(library: &Library<'_>, query: &mut Query) -> Res
 }
 
 /// Another server's patient has a name of its own here.
-fn keep_here(wanted: &mut Wanted, base_url: &str) {
+pub(super) fn keep_here(wanted: &mut Wanted, base_url: &str) {
     let Wanted::Reference(to) = wanted else { return };
     let here = Reference::from_text(&to.url).seen_from(base_url);
     let is_ours = matches!(here, Reference::Local { .. });

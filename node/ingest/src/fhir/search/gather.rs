@@ -16,7 +16,7 @@ use schema_types::error_code::ErrorCode;
 use super::library::{FoundMatch, Library};
 use super::sorted;
 use super::stream::{Merged, Stream};
-use super::ways::{BY_DATE, Going, UNDATED, WHOLE_TYPE};
+use super::ways::{BY_DATE, CONFINED, Going, UNDATED, WHOLE_TYPE};
 use crate::error::ApiError;
 use crate::fhir::found::main_date;
 use crate::http::limits::{SEARCH_COUNTED_MAX, SEARCH_SORTED_MAX};
@@ -148,6 +148,10 @@ impl Library<'_> {
             Some(WHOLE_TYPE) => return Ok(Some((WHOLE_TYPE, self.whole_type(of, false, going)))),
             Some(UNDATED) => return Ok(Some((UNDATED, self.whole_type(of, true, going)))),
             Some(BY_DATE) => {}
+            Some(CONFINED) => {
+                let streams = self.confined_way(of, going).await?.ok_or_else(foreign)?;
+                return Ok(Some((CONFINED, streams)));
+            }
             Some(index) => {
                 let condition = query.conditions.get(usize::from(index)).ok_or_else(foreign)?;
                 let streams = self.way(of, condition, going).await?.ok_or_else(foreign)?;
@@ -237,13 +241,17 @@ impl Library<'_> {
         Ok(Some(page.ending(next, from)))
     }
 
-    async fn meets(&self, query: &Query, found: &Arc<FoundMatch>) -> Result<bool, ApiError> {
+    pub(super) async fn meets(
+        &self,
+        query: &Query,
+        found: &Arc<FoundMatch>,
+    ) -> Result<bool, ApiError> {
         for condition in &query.conditions {
             if !self.holds(condition, found).await? {
                 return Ok(false);
             }
         }
-        Ok(true)
+        self.may_match(found).await
     }
 
     /// Every match, for orders that only all of them have.

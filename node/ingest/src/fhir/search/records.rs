@@ -159,6 +159,9 @@ impl Library<'_> {
     ) -> Result<Vec<Stream>, ApiError> {
         let (mut listed, mut records) = (Vec::new(), Vec::new());
         for person in people {
+            if !self.scopes.allows_record(&person, resource_type, self.to_see()) {
+                continue;
+            }
             if resource_type == "Encounter" {
                 complete_stays(self.searcher.gateway, &person).await?;
                 self.snapshot.renew().await.map_err(SubmitError::from)?;

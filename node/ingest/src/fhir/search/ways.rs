@@ -23,6 +23,10 @@ pub(super) const WHOLE_TYPE: u8 = 255;
 pub(super) const BY_DATE: u8 = 254;
 /// What is left then: everything without such a date.
 pub(super) const UNDATED: u8 = 253;
+/// The records to which scopes confine the search.
+pub(super) const CONFINED: u8 = 252;
+/// Up to this rank a condition names single resources.
+const RANK_NAMED: u8 = 1;
 /// From this rank on ways are compared by their first rows.
 const RANK_SAMPLED: u8 = 4;
 /// Rows that are read for that.
@@ -59,6 +63,11 @@ impl Library<'_> {
             .filter_map(|(index, condition)| Some((ranked(condition)?, index)))
             .collect();
         ranked.sort_unstable();
+        if ranked.first().is_none_or(|(rank, _)| *rank > RANK_NAMED)
+            && let Some(streams) = self.confined_way(resource_type, going).await?
+        {
+            return Ok(Some((CONFINED, streams)));
+        }
         if ranked.first().is_some_and(|(rank, _)| *rank >= RANK_SAMPLED) && ranked.len() > 1 {
             self.sample(resource_type, conditions, (&mut ranked, going.0)).await?;
         }

@@ -1,0 +1,63 @@
+//! SMART scopes in an export. It contains what the scopes of its kick-off request permit, and only
+//! a token whose scopes include those can see its status and files.
+
+use actors_core::{Authority, Grant};
+
+use super::ask::{ExportRequest, ExportScope};
+use super::job::ExportJob;
+use crate::error::ApiError;
+use crate::fhir::jobs::own;
+use crate::fhir::scopes::{SEARCH, Scopes, grant_for_fhir, includes, scoped_grant};
+use crate::gateway::{Caller, Gateway};
+use crate::http::request::RequestHead;
+
+/// Denies a request for types or patients outside the scopes, and confines a patient-level export
+/// to the patient in context. Returns a type that the export may contain.
+pub(super) async fn restrict(
+    scopes: &Scopes,
+    request: &mut ExportRequest,
+) -> Result<String, ApiError> {
+    for of in &request.types {
+        scopes.require(of, SEARCH).await?;
+    }
+    let types = scopes.require_types(&[], SEARCH).await?;
+    if let Some(records) = scopes.only_records(&[], SEARCH) {
+        if !request.patients.iter().all(|id| records.contains(id)) {
+            return Err(scopes.deny(None, ("Patient", SEARCH), "another patient").await);
+        }
+        if request.scope == ExportScope::Patients && request.patients.is_empty() {
+            request.patients = records.to_vec();
+        }
+    }
+    let first = types.first().filter(|_| !types.contains(&"Patient"));
+    Ok(first.copied().unwrap_or("Patient").to_owned())
+}
+
+/// An export of the caller.
+pub(super) async fn own_export(
+    gateway: &Gateway,
+    asked: &RequestHead,
+    id: &str,
+) -> Result<ExportJob, ApiError> {
+    let job: ExportJob = own(gateway, asked, id).await?;
+    if job.authority.as_ref().is_none_or(|earlier| includes(&asked.caller, earlier)) {
+        return Ok(job);
+    }
+    let scopes = Scopes::of(gateway, &asked.caller);
+    Err(scopes.deny(None, ("Bundle", SEARCH), "all of this export").await)
+}
+
+/// The caller's present rights, with the scopes that the export was started with.
+pub(super) async fn authority(
+    gateway: &Gateway,
+    caller: &Caller,
+    job: &ExportJob,
+) -> Result<Authority, ApiError> {
+    let started = job.authority.as_ref().and_then(scoped_grant);
+    let (Authority::Granted(now), Some(started)) = (&caller.authority, started) else {
+        return Ok(caller.authority.clone());
+    };
+    let (scopes, patient) = (started.scopes.clone(), started.patient.clone());
+    let grant = Grant { scopes, patient, ..Grant::clone(now) };
+    Ok(Authority::Granted(grant_for_fhir(gateway, &grant).await?))
+}

@@ -1,0 +1,107 @@
+//! Scopes in writes: the method needs its letter for the type, and both the version that is
+//! replaced and the new one must be in scope.
+
+use actors_patient::command::WriteMode;
+use actors_runtime::SubmitError;
+use actors_store::Snapshot;
+use schema_fhir::bundle::{BundleEntry, Method, Target};
+use schema_types::clinical::ResourceKey;
+
+use super::{READ, SEARCH, Scopes};
+use crate::error::ApiError;
+use crate::fhir::exchange::Exchange;
+use crate::fhir::index;
+use crate::fhir::plan::PlannedWrite;
+use crate::fhir::read::stored_version;
+use crate::fhir::write::WriteResult;
+use crate::resources;
+
+impl Exchange {
+    pub(crate) fn scopes(&self) -> Scopes {
+        Scopes::of(&self.gateway, &self.caller)
+    }
+}
+
+/// Checks the method of a request against the type in its path.
+pub(crate) async fn check_request(
+    exchange: &Exchange,
+    method: &str,
+    path: &[&str],
+) -> Result<(), ApiError> {
+    let named = path.get(1).and_then(|name| schema_fhir::tables::resource_type(name));
+    let Some(resource_type) = named else { return Ok(()) };
+    let actions = match (method, path.len()) {
+        ("POST", 2) => "c",
+        ("DELETE", _) => "d",
+        _ => "u",
+    };
+    exchange.scopes().require(resource_type, actions).await
+}
+
+/// The same for an entry of a bundle.
+pub(crate) async fn check_entry(exchange: &Exchange, entry: &BundleEntry) -> Result<(), ApiError> {
+    let Some(resource_type) = entry.resource_type() else { return Ok(()) };
+    let actions = match (&entry.method, &entry.target) {
+        (Method::Post, _) => "c",
+        (Method::Put | Method::Patch, _) => "u",
+        (Method::Delete, _) => "d",
+        (Method::Get, Target::Instance { .. }) => READ,
+        (Method::Get, Target::Type(_) | Target::Conditional { .. }) => SEARCH,
+        (Method::Get, Target::Other(_)) => return Ok(()),
+    };
+    exchange.scopes().require(resource_type, actions).await
+}
+
+/// Returns a planned write if its old and new content are in scope.
+pub(crate) async fn check_content(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    mut planned: PlannedWrite,
+) -> Result<PlannedWrite, ApiError> {
+    let (gateway, scopes) = (&exchange.gateway, exchange.scopes());
+    if !scopes.is_restricted() {
+        return Ok(planned);
+    }
+    let (ResourceKey { resource_type, id }, mode) = (&planned.write.key, planned.write.mode);
+    let latest = index::newest(snapshot, &gateway.tenant, resource_type, id).await?;
+    let former_owner = latest.as_ref().map_or(&planned.owner, |(owner, _)| &owner.entity);
+    let former = resources::current(gateway, snapshot, former_owner, (resource_type, id)).await?;
+    // An update may create, and a conditional update is planned as a create.
+    let actions = match mode {
+        WriteMode::Delete => "d",
+        WriteMode::Update if former.is_some() => "u",
+        WriteMode::Create | WriteMode::Update | WriteMode::Transfer { .. } => "cu",
+    };
+    if let Some(former) = &former {
+        scopes.check((former_owner, former), actions).await?;
+    }
+    if mode != WriteMode::Delete {
+        let content = schema_budget::json::parse_unchecked(planned.write.body.expose());
+        let content = content.map_err(|_| SubmitError::Damaged { place: "body".to_owned() })?;
+        scopes.check((&planned.owner, &content), actions).await?;
+    }
+    // The commit must replace the version that was checked, or the write is planned again.
+    let is_pinned = planned.write.if_match.is_some()
+        || planned.write.follows.is_some()
+        || planned.moved_from.is_some();
+    let needs_pin = !is_pinned && mode != WriteMode::Create && !scopes.is_by_type();
+    if let Some((_, checked)) = latest.filter(|(_, one)| needs_pin && !one.meta.deleted) {
+        (planned.write.if_match, planned.is_rebased) = (Some(checked.meta.version), true);
+    }
+    Ok(planned)
+}
+
+/// Whether the scopes allow reading what was written. The result of a patch contains more than the
+/// client sent.
+pub(crate) async fn may_return(exchange: &Exchange, written: &WriteResult) -> bool {
+    let scopes = exchange.scopes();
+    let (WriteResult::Stored(stored), true) = (written, scopes.is_restricted()) else {
+        return true;
+    };
+    let (key, number) = (&stored.version.key, Some(stored.version.version));
+    // The write has taken effect, so a failure here only leaves the response without a body.
+    match stored_version(&exchange.gateway, &stored.owner, key, number).await {
+        Ok(shown) => scopes.permits((&stored.owner, &shown.resource), READ).await.unwrap_or(false),
+        Err(_) => false,
+    }
+}
