@@ -57,8 +57,16 @@ pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> Name
     if is_alias {
         return NameKind::Unidentified;
     }
+    let is_baby_of = |words: &[String]| {
+        let is_mark = |pair: &[String]| matches!(pair, [a, b] if matches!((&**a, &**b), ("b", "o") | ("baby", "of")));
+        words.len() > 2 && words.windows(2).any(is_mark)
+    };
+    if is_baby_of(&family) || is_baby_of(&given) && given.first().is_some_and(|word| word == "b") {
+        return NameKind::Newborn(None);
+    }
     // "Hale Twin A^Girl"
-    let marked = family.iter().skip(1).skip_while(|word| !matches!(&***word, "twin" | "triplet"));
+    let marked =
+        family.iter().skip(1).skip_while(|word| !matches!(&***word, "twin" | "triplet" | "baby"));
     let words: Vec<&String> = given.iter().chain(marked).collect();
     if !words.iter().any(|word| newborn_word(word).is_some()) {
         return NameKind::Real;

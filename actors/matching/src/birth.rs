@@ -30,8 +30,9 @@ impl Birth {
                 digits.len() - 2
             });
         }
-        let is_filler = ["0000", "9999", "19000101", "18000101", "18500101"];
-        let is_filler = is_filler.iter().any(|filler| digits.starts_with(filler));
+        // With the zero dates of .NET, SQL Server, VMS and OLE.
+        let fillers = "0000 9999 19000101 18000101 18500101 0001 1753 18581117 18991230 18991231";
+        let is_filler = fillers.split(' ').any(|filler| digits.starts_with(filler));
         (!is_filler).then_some(Self { digits })
     }
 

@@ -40,6 +40,8 @@ struct ComparedName {
     family: Name,
     given: Name,
     suffix: Option<Suffix>,
+    /// The words of the first given name: several in `Jean-Luc` or `Min Seo`.
+    called: Name,
     kind: NameKind,
     /// The mother's given name, if a newborn's temporary name contains it.
     mother: Name,
@@ -125,16 +127,17 @@ impl ComparedName {
         let given = &given[..given.len().min(GIVEN_NAMES_MAX)];
         let all_given = given.join(" ");
         let kind = classify(&name.family, &all_given, birth);
+        let mut called = names::read("", given.iter().take(1).map(String::as_str)).1;
         let (family, mut given, suffix) =
             names::read(&name.family, given.iter().map(String::as_str));
         let mut of_mother = Name::default();
         if matches!(kind, NameKind::Newborn(_)) {
-            given = Name::default();
+            (given, called) = Default::default();
             of_mother = names::read("", mother(&all_given).as_deref().into_iter()).1;
         }
         let suffix = suffix.or_else(|| names::read_suffix(&name.suffix));
         let verbatim = normalize(&format!("{}{all_given}", name.family));
-        Self { family, given, suffix, kind, mother: of_mother, verbatim }
+        Self { family, given, suffix, called, kind, mother: of_mother, verbatim }
     }
 
     /// The given name. If the whole name stands in the family name, as in `HALE NORA`, it is the
@@ -147,12 +150,26 @@ impl ComparedName {
         }
     }
 
+    /// Whether given names that look alike as a whole differ in a word that distinguishes siblings:
+    /// the first one, or the second one of a compound name.
+    fn has_other_part(&self, other: &Self, whole: Agreement) -> bool {
+        let differs_at = |at: usize| {
+            let word =
+                |name: &Self| Name::of(name.called.words.get(at).into_iter().cloned().collect());
+            differs(tolerant(compare_given, &word(self), &word(other)))
+        };
+        let is_one_name = self.given.joined == other.given.joined;
+        !is_one_name
+            && (weight(whole) > 0 && differs_at(0) || whole == Agreement::Same && differs_at(1))
+    }
+
     /// Family name, given name and suffix; exchanged names count as the same.
     fn compare(&self, other: &Self) -> [Agreement; 3] {
         let family = tolerant(compare_family, &self.family, &other.family);
         let mut given =
             tolerant(compare_given, &self.given_beside(other), &other.given_beside(self));
-        if differs(tolerant(compare_given, &self.mother, &other.mother)) {
+        let has_other_mother = differs(tolerant(compare_given, &self.mother, &other.mother));
+        if has_other_mother || self.has_other_part(other, given) {
             given = Agreement::Different;
         }
         let second = |name: &Self| name.given.words.get(1).and_then(|word| word.chars().next());
@@ -293,6 +310,10 @@ impl<'a> Differences<'a> {
         } else if input.is_unidentified && intent == Intent::Superseded {
             return None;
         }
+        // A late message would add its name to the record's former names.
+        if intent == Intent::Superseded && differs(self.given) && differs(self.sex) {
+            return Some(Contradiction::Demographics);
+        }
         // An alias that the record never had is no correction: the number was reused.
         let is_new_alias = input.is_unidentified && self.birth != Agreement::Same;
         match intent.may_correct() && !is_new_alias {
@@ -351,8 +372,8 @@ impl<'a> Differences<'a> {
             }
             Agreement::Close => has_other_name,
             Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => {
-                has_other_name && (has_other_number || self.has_no_common_identifier())
-                    || has_other_name && self.is_new_newborn_name()
+                let is_unrelated = self.has_no_common_identifier() || self.is_new_newborn_name();
+                has_other_name && (has_other_number || is_unrelated)
                     || differs(self.given) && self.input.has_temporary_name()
                     || self.may_be_twin() && differs(self.given)
                     || [self.family, self.given, self.sex].into_iter().all(differs)

@@ -244,11 +244,40 @@ fn id_1_a_name_in_one_component_is_compared_as_a_whole_name() {
             ("71^A^MR | WHITLOCK IVY | 1984-06-17", "conflict"),
             ("71^A^MR | HALE, TOM", "conflict"),
             ("71^A^MR | Hale^Baby Girl", "conflict"),
+            ("71^A^MR | B/O NORA HALE", "conflict"),
+            ("71^A^MR | BABY OF NORA HALE", "conflict"),
+            ("71^A^MR | Hale^B/O Nora", "conflict"),
+            ("71^A^MR | Hale^Nora | 1899-12-30", "match 0"),
             ("71^A^MR | | | M", "conflict"),
         ],
     );
     let cases = [("71^A^MR | HALE IVY", "conflict"), ("71^A^MR | Hale^Nora", "match 0")];
     check(&["71^A^MR | HALE NORA"], Intent::Reference, &cases);
+}
+
+#[test]
+fn id_1_given_names_with_a_common_part_are_different() {
+    for (first, second, expected) in [
+        ("Anna Marie", "Eva Marie", "conflict"),
+        ("Min Jun", "Min Seo", "conflict"),
+        ("Jean-Pierre", "Jean-Luc", "conflict"),
+        ("Jean-Pierre", "Jean", "match 0"),
+        ("Jean-Pierre", "Jean P", "match 0"),
+        ("Mary Ann", "Maryann", "match 0"),
+    ] {
+        let [first, second] =
+            [first, second].map(|name| format!("7^A^MR | Roy^{name} | 1990-03-02"));
+        check(&[&first], Intent::Registration, &[(&second, expected)]);
+    }
+}
+
+#[test]
+fn id_1_a_late_message_adds_no_other_person_as_a_former_name() {
+    let cases = [
+        ("71^A^MR | Hale^Bob | 1984-06-17 | M", "conflict"),
+        ("71^A^MR | Hale^Cora | 1984-06-17 | F", "match 0"),
+    ];
+    check(&[NORA], Intent::Superseded, &cases);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use schema_types::clinical::EncounterClass;
 use schema_types::device::DeviceNotice;
 use schema_types::ids::EntityId;
 use schema_types::patient::{DECEASED_AT_UNKNOWN, Encounter, EncounterStatus, Link};
-use schema_types::time::Timestamp;
+use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
 
 use super::draft::Draft;
 use crate::evolve::stay_of;
@@ -51,7 +51,12 @@ impl Stay {
             EncounterStatus::Planned | EncounterStatus::Cancelled => false,
         };
         let is_in_hospital = match self.class {
-            EncounterClass::Inpatient => true,
+            // An earlier stay that is still open after a new admission has missed its discharge.
+            EncounterClass::Inpatient => {
+                let lead = other.started_at.zip(self.started_at);
+                other.class != EncounterClass::Inpatient
+                    || lead.is_none_or(|(later, own)| later.micros_since(own) <= MICROS_PER_DAY)
+            }
             // Emergency visits are often left open after the admission that followed them.
             EncounterClass::Emergency => other.class != EncounterClass::Inpatient,
             EncounterClass::Unknown
@@ -70,6 +75,16 @@ fn stays<'a>(
 ) -> Vec<Stay> {
     let merged = links.values().flat_map(|link| link.stays.values());
     own.map(Stay::of).chain(merged.map(|movements| Stay::of(&stay_of(movements.clone())))).collect()
+}
+
+/// The latest instant that a time of death can mean. A date without a time is stored as midnight in
+/// the sender's zone, so a full or half hour may stand for the whole day that follows it.
+const fn latest_death(at: Timestamp, now: Timestamp) -> Timestamp {
+    if at.unix_micros() == DECEASED_AT_UNKNOWN.unix_micros() {
+        return now;
+    }
+    let may_be_date = at.unix_micros() % (30 * MICROS_PER_MINUTE) == 0;
+    if may_be_date { at.plus_micros(MICROS_PER_DAY) } else { at }
 }
 
 /// Whether a command cancelled the open stay that a device belongs to, and no other continues.
@@ -120,7 +135,7 @@ pub(super) fn end_associations(draft: &mut Draft<'_>) {
             (applies && stay.includes(since) && !is_continued()).then_some(at)
         });
         let death = died_at.filter(|at| is_death_new || is_new && *at > since);
-        let death = death.map(|at| if at == DECEASED_AT_UNKNOWN { now } else { at });
+        let death = death.map(|at| latest_death(at, now));
         let cancellation = is_stay_cancelled((&before, &stays), since, now).then_some(now);
         if let Some(at) = discharges.chain(death).chain(cancellation).min() {
             let (patient, at) = (patient.clone(), at.min(now));

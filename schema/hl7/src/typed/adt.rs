@@ -82,13 +82,28 @@ impl<'m> Decoder<'m> {
                 Some((stay(), self.movement(kind, event_at, pid, None)))
             }
             (Some(kind), Some(pv1)) => {
-                Some((stay(), self.movement(kind, event_at, pid, Some(pv1))))
+                let is_discharge = kind == MovementKind::Discharge;
+                let at = is_discharge.then(|| self.discharged_at(pv1, event_at)).flatten();
+                Some((stay(), self.movement(kind, at.unwrap_or(event_at), pid, Some(pv1))))
             }
         };
         let observations = self.observations_of(behind);
         let labels = self.labels();
         let former_visit = None;
         Ok(Adt { patient, event_at, movement, visit, former_visit, observations, labels })
+    }
+
+    /// PV1-45, if EVN-6 does not say when a discharge occurred and PV1-45 has a time of day before
+    /// the one at which it was recorded.
+    fn discharged_at(&self, pv1: &Segment<'_>, recorded_at: Timestamp) -> Option<Timestamp> {
+        const MINUTE_DIGITS: usize = "YYYYMMDDHHMM".len();
+        let occurred = self.message.field("EVN", 6).value();
+        let digits = pv1.field(45).value().bytes().take_while(u8::is_ascii_digit).count();
+        if !occurred.is_empty() || digits < MINUTE_DIGITS {
+            return None;
+        }
+        let admitted_at = self.time(pv1, 44).unwrap_or(Timestamp::MIN);
+        self.time(pv1, 45).filter(|at| admitted_at < *at && *at < recorded_at)
     }
 
     /// A stay gets the number in PV1-19; MRG-5 has the one before.

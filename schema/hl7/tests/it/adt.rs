@@ -280,3 +280,16 @@ fn a_death_is_told_with_and_without_its_time() {
     assert_eq!(of("|N"), FieldUpdate::Clear);
     assert_eq!(of("20261101|Y"), FieldUpdate::Set(at("20261101")));
 }
+
+#[test]
+fn a_discharge_without_evn_6_occurred_at_pv1_45() {
+    let discharged_at = |occurred: &str, stated: &str| {
+        let evn = format!("EVN|A03|20260302120000+0000||||{occurred}");
+        let pv1 = format!("PV1|1|I{}{stated}", "|".repeat(43));
+        let message = join(&[&msh("ADT^A03"), &evn, PID, &pv1]);
+        movement(&message).1.at.unix_micros() / 1_000_000 % 86_400 / 60
+    };
+    assert_eq!(discharged_at("", "202603021130+0000"), 11 * 60 + 30);
+    assert_eq!(discharged_at("202603021100+0000", "202603021130+0000"), 11 * 60);
+    assert_eq!(discharged_at("", "20260302"), 12 * 60, "a date would precede that day's events");
+}

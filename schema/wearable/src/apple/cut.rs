@@ -208,7 +208,9 @@ fn next_piece<R: BufRead>(reader: &mut Reader<Metered<R>>) -> Result<Option<Piec
                 write_start(&mut piece.bytes, &start, b"/>");
             }
             Event::End(end) => {
-                let Some(outer) = depth.checked_sub(1) else { return Ok(None) };
+                let Some(outer) = depth.checked_sub(1) else {
+                    return check_end(reader).map(|()| None);
+                };
                 depth = outer;
                 piece.bytes.extend(b"</");
                 piece.bytes.extend(end.name().as_ref());
@@ -226,6 +228,20 @@ fn next_piece<R: BufRead>(reader: &mut Reader<Metered<R>>) -> Result<Option<Piec
         if depth == 0 {
             piece.bytes.push(b'\n');
             return Ok(Some(piece));
+        }
+    }
+}
+
+/// Checks that no element follows the root, as in two exports joined into one file.
+fn check_end<R: BufRead>(reader: &mut Reader<Metered<R>>) -> Result<(), Failure> {
+    let mut buffer = Vec::new();
+    loop {
+        match reader.read_event_into(&mut buffer) {
+            Ok(Event::Eof) => return Ok(()),
+            Ok(Event::Start(_) | Event::Empty(_)) | Err(_) => {
+                return Err((ErrorCode::FileUnreadable, "content follows the end of the export"));
+            }
+            Ok(_) => buffer.clear(),
         }
     }
 }

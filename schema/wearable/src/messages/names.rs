@@ -38,8 +38,19 @@ pub(super) const VALUES: [&str; 9] = [
     "data",
     "metrics",
 ];
-pub(super) const PATIENTS: [&str; 7] =
-    ["patient", "patientid", "mrn", "patientmrn", "subject", "subjectid", "medicalrecordnumber"];
+/// Record numbers first: another member may hold a name or the gateway's own id.
+pub(super) const PATIENTS: [&str; 8] = [
+    "mrn",
+    "patientmrn",
+    "medicalrecordnumber",
+    "patient",
+    "patientid",
+    "pid",
+    "subject",
+    "subjectid",
+];
+/// Objects that hold the members which describe a message.
+pub(super) const ENVELOPES: [&str; 5] = ["header", "headers", "meta", "metadata", "context"];
 pub(super) const RESULTS: [&str; 2] = ["value", "val"];
 /// Numbers that describe the gateway or its connection.
 pub(super) const HOUSEKEEPING: [&str; 16] = [
@@ -75,9 +86,24 @@ pub(super) fn first<'a>(members: &'a Map<String, Value>, names: &[&str]) -> Opti
     })
 }
 
+/// The member with the time of a reading.
+pub(super) fn time(members: &Map<String, Value>) -> Option<&Value> {
+    let other = || members.iter().find(|(name, _)| is_like_time(name)).map(|(_, value)| value);
+    first(members, &TIMES).or_else(other)
+}
+
+/// Whether a member that is not among [`TIMES`] is named like a time, such as `eventTime`.
+fn is_like_time(name: &str) -> bool {
+    let name = plain(name);
+    let is_dated = ["time", "timestamp", "date", "utc"].iter().any(|end| name.ends_with(end));
+    let is_measured = ["measure", "effective", "event", "sample", "observ", "record", "captur"];
+    let is_measured = is_measured.iter().any(|start| name.starts_with(start));
+    name.starts_with("timestamp") || is_measured && (is_dated || name.ends_with("at"))
+}
+
 /// Whether a member says something of the message, not of a patient.
 pub(super) fn describes_message(name: &str) -> bool {
     let name = plain(name);
-    let lists: [&[&str]; 5] = [&DEVICES, &SEQUENCES, &TIMES, &BATTERIES, &PATIENTS];
-    lists.iter().any(|list| list.contains(&name.as_str()))
+    let lists: [&[&str]; 6] = [&DEVICES, &SEQUENCES, &TIMES, &BATTERIES, &PATIENTS, &ENVELOPES];
+    lists.iter().any(|list| list.contains(&name.as_str())) || is_like_time(&name)
 }

@@ -43,7 +43,7 @@ impl Header {
         };
         let sequence = names::first(members, &names::SEQUENCES)
             .and_then(|number| number.as_u64().or_else(|| number.as_str()?.trim().parse().ok()));
-        let time = names::first(members, &names::TIMES).filter(|time| !time.is_null());
+        let time = names::time(members).filter(|time| !time.is_null());
         let time =
             time.map(|time| timestamp(time).ok_or_else(|| Problem::value("time", "is no time")));
         let battery = names::first(members, &names::BATTERIES).and_then(Value::as_f64);
@@ -80,7 +80,9 @@ impl Readings {
             let place = name.unwrap_or_default();
             return self.problems.push(Problem::kind(place, "is no message of a device"));
         };
-        let header = match outer.within(members, depth) {
+        let envelope = names::first(members, &names::ENVELOPES).and_then(Value::as_object);
+        let outer = envelope.map_or_else(|| Ok(outer.clone()), |one| outer.within(one, depth + 1));
+        let header = match outer.and_then(|outer| outer.within(members, depth)) {
             Ok(header) if header.has_long_name() => {
                 let reason = format!("a device or patient name has at most {NAME_BYTES_MAX} bytes");
                 return self.problems.push(Problem::value("", reason));
@@ -100,7 +102,7 @@ impl Readings {
         let mut is_first = true;
         for (name, value) in members.iter().filter(|(name, _)| !names::describes_message(name)) {
             let is_container = container.is_some_and(|values| std::ptr::eq(values, value));
-            let is_timed = |one: &Map<String, Value>| names::first(one, &names::TIMES).is_some();
+            let is_timed = |one: &Map<String, Value>| names::time(one).is_some();
             match value {
                 Value::Array(list) if is_container || list.iter().any(Value::is_object) => {
                     list.iter().for_each(|one| self.add(one, &header, (Some(name), depth + 1)));

@@ -63,6 +63,20 @@ fn a_message_says_when_and_from_whom() {
 }
 
 #[test]
+fn id_1_time_and_patient_are_found_in_envelopes_and_under_other_names() {
+    for payload in [
+        json!({ "header": { "timestamp": 1_772_445_600, "mrn": "7" }, "data": { "hr": 80 } }),
+        json!({ "eventTime": 1_772_445_600, "patient": "Hale", "mrn": "7", "hr": 80 }),
+        json!({ "effectiveDateTime": "2026-03-02T10:00:00Z", "subject": "Patient/7", "hr": 80 }),
+    ] {
+        let message = message(payload.to_string().as_bytes(), Some("mon-1")).unwrap();
+        assert_eq!(message.device_time, Some(Timestamp::from_unix_seconds(1_772_445_600)));
+        assert_eq!(message.patient.unwrap().expose(), "7", "{payload}");
+        assert_eq!(message.observations.len(), 1, "{payload}");
+    }
+}
+
+#[test]
 fn a_pressure_without_its_half_says_so() {
     let payload = json!({ "v": { "bp_high": 65_535, "bp_low": 70, "pr": null } });
     let message = message(payload.to_string().as_bytes(), Some("m")).unwrap();

@@ -197,7 +197,11 @@ async fn dev_10_a_value_that_names_its_patient_moves_to_no_other() {
     let node = ward().await;
     let path = "/api/v1/files?format=device-messages&source=recorder";
     let post = async |line: Value| node.send("POST", path, TREATS, line.to_string()).await;
-    let line = |time, value: u32, subject: Value| json!({ "device": "mon", "ts": at(time), "hr": value, "subject": subject });
+    let line = |time, value: u32, subject: Value| {
+        let mut line = json!({ "device": "mon", "ts": at(time), "hr": value });
+        line["subject"] = subject;
+        line
+    };
     for other in [json!("Patient/p2"), json!({ "identifier": { "value": "MRN-p2" } })] {
         assert_eq!(post(line("23:00", 90, other)).await.code(), "MED-DEV-002");
     }
@@ -212,6 +216,30 @@ async fn dev_10_a_value_that_names_its_patient_moves_to_no_other() {
     associate(&node, "p2", "18:00").await;
     expect_values(&node, "p2", &[80]).await;
     expect_values(&node, "p1", &[71, 72]).await;
+}
+
+#[tokio::test]
+async fn pat_14_a_date_of_death_withdraws_no_value_of_that_day() {
+    let node = ward().await;
+    send(&node, &[rate(70, "23:00")]).await.expect(200);
+    expect_values(&node, "p1", &[70]).await;
+    let mut deceased = super::world::patient("p1");
+    deceased["deceasedDateTime"] = json!("2026-11-22");
+    node.put("/fhir/Patient/p1", &deceased).await.expect(200);
+    expect_association(&node, None).await;
+    send(&node, &[rate(71, "23:10")]).await.expect(200);
+    expect_values(&node, "p1", &[70, 71]).await;
+}
+
+#[tokio::test]
+async fn pat_14_a_stay_that_was_never_closed_keeps_no_association() {
+    let node = ward().await;
+    stay(&node, ("old", "p1", "IMP"), None).await;
+    let mut old = node.get("/fhir/Encounter/old").await.json.clone();
+    old["period"]["start"] = json!("2026-05-01T10:00:00Z");
+    node.put("/fhir/Encounter/old", &old).await.expect(200);
+    stay(&node, ("ward", "p1", "IMP"), Some("23:00")).await;
+    expect_association(&node, None).await;
 }
 
 #[tokio::test]

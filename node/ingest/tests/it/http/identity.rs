@@ -277,7 +277,10 @@ async fn id_1_references_by_identifier_are_resolved_and_checked() {
     let patient = described("71", ["Hale", "Nora"], "1984-06-17");
     let mut result = vital("p1", "8867-4", "70", "/min", "2026-11-22T23:00:00Z");
     result["subject"] = json!({ "identifier": patient["identifier"][0] });
-    let post = |one: &Value| json!({ "resource": one, "request": { "method": "POST", "url": one["resourceType"] } });
+    let post = |one: &Value| {
+        let request = json!({ "method": "POST", "url": one["resourceType"] });
+        json!({ "resource": one, "request": request })
+    };
     node.post("/fhir", &bundle("transaction", &[post(&result), post(&patient)])).await.expect(200);
     assert_eq!(node.get("/fhir/Observation?patient.family=Hale").await.at("/total"), 1);
     result["subject"]["reference"] = json!("Patient/p1");
