@@ -120,7 +120,7 @@ impl Element {
     }
 }
 
-/// The first element of a document, with everything in it.
+/// The root element of a document, with everything in it.
 pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
@@ -132,7 +132,7 @@ pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
             Event::Start(start) => tree.begin(&start)?,
             Event::End(_) => {
                 if let Some(root) = tree.end() {
-                    return Ok(root);
+                    return check_end(&mut reader).map(|()| root);
                 }
             }
             Event::Text(text) => {
@@ -151,6 +151,20 @@ pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
             Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::Empty(_) => {}
             Event::Eof if tree.open.is_empty() => return Err(refusal("there is no XML in it")),
             Event::Eof => return Err(cut()),
+        }
+    }
+}
+
+/// Rejects anything but comments, processing instructions and padding after the root element.
+fn check_end(reader: &mut Reader<&[u8]>) -> Result<(), Refusal> {
+    loop {
+        match reader.read_event() {
+            Ok(Event::Eof) => return Ok(()),
+            Ok(Event::Comment(_) | Event::PI(_)) => {}
+            Ok(Event::Text(text)) if text.iter().all(|byte| *byte <= b' ') => {}
+            Ok(_) | Err(_) => {
+                return Err(refusal("content follows the document; send one document per file"));
+            }
         }
     }
 }
@@ -279,7 +293,7 @@ mod tests {
     fn names_stand_without_prefixes_and_text_whole() {
         let text = "<!-- a --><h:a xmlns:h='x' xsi:type=' CD '>\
                     <h:b>1 &lt; <![CDATA[2]]>&#x33;</h:b>\
-                    <text><td>a</td> <content>b</content><sub>2</sub></text></h:a>";
+                    <text><td>a</td> <content>b</content><sub>2</sub></text></h:a>\n<!-- b -->\0";
         let root = parse(text).ok().unwrap();
         assert_eq!((&*root.name, root.attribute("type")), ("a", Some("CD")));
         assert_eq!(root.child("b").unwrap().words(), "1 < 23");
@@ -300,6 +314,9 @@ mod tests {
             ("<a>&nbsp;</a>", ErrorCode::FileUnreadable),
             ("<a b='&c;'/>", ErrorCode::FileUnreadable),
             ("<a><b></a>", ErrorCode::FileUnreadable),
+            ("<a/><a/>", ErrorCode::FileUnreadable),
+            ("<a/>\n<?xml version='1.0'?><a/>", ErrorCode::FileUnreadable),
+            ("<a/>MSH|", ErrorCode::FileUnreadable),
             ("<a><b>", ErrorCode::FileCut),
             ("<a><b", ErrorCode::FileCut),
             ("", ErrorCode::FileUnreadable),

@@ -25,6 +25,9 @@ const NOTHING: &str = "none";
 /// Segments that can repeat, but of which a resource holds only the first.
 const FIRST_ONLY: [&str; 6] = ["BPO", "ODS", "PR1", "RQD", "RXR", "TQ1"];
 
+/// The order control codes (table 0119) that refuse a request. Their segments repeat the request.
+const REFUSALS: [&str; 9] = ["DF", "UA", "UC", "UD", "UF", "UH", "UM", "UR", "UX"];
+
 /// How much a value says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
@@ -209,12 +212,16 @@ impl<'r, 'm> Making<'r, 'm> {
             let names = self.names(other, &scope);
             Box::new(MappedResource { names, ..self.resource(group, other) })
         });
+        let control = group.opens.field(1).component(1).value();
+        let is_refusal = group.opens.is("ORC") && REFUSALS.contains(&control.as_str());
         MappedResource {
             resource_type: map.resource_type.clone(),
             names: group.names.clone(),
             numbers: self.names(map, &scope),
             apart: map.apart.chunks(1).filter_map(|rule| self.first_text(rule, &scope)).collect(),
-            action: self.action(group),
+            // A refused change can name another drug or service than the stored item has.
+            action: if is_refusal && control == "UX" { Action::Change } else { self.action(group) },
+            is_refusal,
             position: group.opens.position(),
             stated: Phi::new(stated),
             defaults: Phi::new(defaults),

@@ -55,6 +55,8 @@ pub struct MappedResource {
     pub apart: Vec<String>,
     /// The requested effect.
     pub action: Action,
+    /// Whether it repeats a request that was refused. Only its status applies to a stored item.
+    pub is_refusal: bool,
     /// The segment that opens it.
     pub position: MessagePosition,
     /// The elements that the message states. References to others are made by

@@ -52,15 +52,18 @@ pub(super) async fn plan(
     target: Option<&EntityId>,
 ) -> Result<Plan, ApiError> {
     let source = Record::read(gateway, (patient, &selection.messages), &mut |_| {}).await?;
-    let items = select(gateway, &source, selection).await?;
+    let (items, mut rewritten) = select(gateway, &source, selection).await?;
     let is_selected = |id: &&EncounterId| {
         items.contains_key(&key("Encounter", &encounter_id(patient.key(), id.as_str())))
     };
     let encounters = source.state.encounters.keys().filter(is_selected).cloned().collect();
     let mut changes = Changes { encounters, ..Changes::default() };
-    for report in shortened_reports(gateway, &source, &items).await? {
-        let labels = source.labels(&report.key);
-        changes.written.push((report, labels));
+    let mut shortened = shortened_reports(gateway, &source, &items).await?;
+    shortened.retain(|report| rewritten.iter().all(|one| one.key != report.key));
+    rewritten.extend(shortened);
+    for item in rewritten {
+        let labels = source.labels(&item.key);
+        changes.written.push((item, labels));
     }
     let mut received = None;
     if let Some(target) = target {

@@ -46,31 +46,51 @@ fn referenced_in(item: &Item, elements: &[&str]) -> BTreeSet<ResourceKey> {
     found
 }
 
-/// The selected items of a record, with everything that belongs to them.
+/// The selected items of a record, with everything that belongs to them; and the earlier versions
+/// of the entries that remain because another file states them too.
 pub(super) async fn select(
     gateway: &Gateway,
     record: &Record,
     selection: &Selection,
-) -> Result<Items, ApiError> {
+) -> Result<(Items, Vec<Item>), ApiError> {
     if selection.items.iter().any(|key| key.resource_type == "Patient") {
         return Err(refused("a Patient resource cannot be moved or retracted: split the record"));
     }
     let mut items = Items::new();
     let selected = selection.items.iter().cloned().chain(created_by(record, selection)?);
-    add_with_parts(gateway, record, &mut items, selected.collect()).await?;
+    let selected: Vec<ResourceKey> = selected.collect();
+    let is_selected_document = |key: &ResourceKey| {
+        DOCUMENTS.contains(&key.resource_type.as_str()) && selected.contains(key)
+    };
+    let (own, others): (Vec<Item>, Vec<Item>) =
+        (record.items_of_type(gateway, "Provenance").await?)
+            .into_iter()
+            .partition(|one| targets(one).iter().any(is_selected_document));
+    let [entries, confirmed]: [BTreeSet<ResourceKey>; 2] =
+        [&own, &others].map(|files| files.iter().flat_map(targets).collect());
+    let mut shared = &entries & &confirmed;
+    shared.retain(|key| !selected.contains(key));
+    add_with_parts(gateway, record, (&mut items, &shared), selected).await?;
     if let Some(missing) = selection.items.iter().find(|key| !items.contains_key(key)) {
         return Err(not_in_record(record, missing));
     }
     if items.is_empty() {
         return Err(refused("the record no longer has any item of these messages"));
     }
-    let provenances = record.items_of_type(gateway, "Provenance").await?;
-    let entries = document_entries(&items, &provenances);
-    add_with_parts(gateway, record, &mut items, entries).await?;
+    add_with_parts(gateway, record, (&mut items, &shared), entries.into_iter().collect()).await?;
     let specimens = unshared(&items, &record.items_of_type(gateway, "DiagnosticReport").await?);
-    add_with_parts(gateway, record, &mut items, specimens).await?;
-    for provenance in provenances {
-        let targets = referenced_in(&provenance, &["target"]);
+    add_with_parts(gateway, record, (&mut items, &shared), specimens).await?;
+    let mut restored = Vec::new();
+    for key in &shared {
+        if let Some(version) = earlier_version(record, key, (&own, &others))
+            && record.item(gateway, key, None).await?.is_some()
+        {
+            restored.extend(record.item(gateway, key, Some(version)).await?);
+        }
+    }
+    items.extend(own.into_iter().map(|provenance| (provenance.key.clone(), provenance)));
+    for provenance in others {
+        let targets = targets(&provenance);
         let remains = |key: &ResourceKey| {
             let stored = record.state.resources.get(key);
             stored.is_some_and(|meta| !meta.deleted) && !items.contains_key(key)
@@ -79,8 +99,34 @@ pub(super) async fn select(
             items.insert(provenance.key.clone(), provenance);
         }
     }
-    check_size(items.len())?;
-    Ok(items)
+    check_size(items.len() + restored.len())?;
+    Ok((items, restored))
+}
+
+fn targets(provenance: &Item) -> BTreeSet<ResourceKey> {
+    referenced_in(provenance, &["target"])
+}
+
+/// The version of an entry that one of the `others` files wrote, if one of the `own` files has
+/// changed it and no file has stated it since. The files are given by their `Provenance`.
+fn earlier_version(
+    record: &Record,
+    key: &ResourceKey,
+    (own, others): (&[Item], &[Item]),
+) -> Option<u64> {
+    let arrival = |file: &Item| record.versions.get(&file.key)?.first();
+    let is_from = |files: &[Item], version: &Version| {
+        files.iter().filter_map(arrival).any(|file| file.message == version.message)
+    };
+    let versions = record.versions.get(key)?;
+    let mut stated = versions.iter().filter(|one| !one.is_restored);
+    let changed = stated.rfind(|one| is_from(own, one))?;
+    let is_current = versions.last().is_some_and(|last| last.is_restored || is_from(own, last));
+    let mut later =
+        others.iter().filter(|file| arrival(file).is_some_and(|at| at.sequence > changed.sequence));
+    let is_restated = later.any(|file| targets(file).contains(key));
+    let earlier = stated.rfind(|one| is_from(others, one))?;
+    (is_current && !is_restated).then_some(earlier.number)
 }
 
 /// The items that the selected messages created. An encounter of an HL7 v2 message is not one of
@@ -109,15 +155,15 @@ pub(super) fn not_in_record(record: &Record, key: &ResourceKey) -> ApiError {
     }
 }
 
-/// Adds those of the keys that the record has, and recursively their parts.
+/// Adds those of the keys that the record has, and recursively their parts, except `shared`.
 async fn add_with_parts(
     gateway: &Gateway,
     record: &Record,
-    items: &mut Items,
+    (items, shared): (&mut Items, &BTreeSet<ResourceKey>),
     mut pending: Vec<ResourceKey>,
 ) -> Result<(), ApiError> {
     while let Some(key) = pending.pop() {
-        if items.contains_key(&key) {
+        if items.contains_key(&key) || shared.contains(&key) {
             continue;
         }
         let Some(item) = record.item(gateway, &key, None).await? else { continue };
@@ -128,22 +174,6 @@ async fn add_with_parts(
         check_size(items.len())?;
     }
     Ok(())
-}
-
-/// The entries that were derived from the selected documents and from no other file.
-fn document_entries(items: &Items, provenances: &[Item]) -> Vec<ResourceKey> {
-    let is_selected_document = |key: &ResourceKey| {
-        DOCUMENTS.contains(&key.resource_type.as_str()) && items.contains_key(key)
-    };
-    let (mut derived, mut confirmed) = (BTreeSet::new(), BTreeSet::new());
-    for provenance in provenances {
-        let targets = referenced_in(provenance, &["target"]);
-        match targets.iter().any(is_selected_document) {
-            true => derived.extend(targets),
-            false => confirmed.extend(targets),
-        }
-    }
-    derived.difference(&confirmed).cloned().collect()
 }
 
 /// The specimens of the selected reports that no remaining report refers to.

@@ -5,12 +5,14 @@
 use std::collections::BTreeSet;
 
 use actors_store::Snapshot;
+use chrono::DateTime;
 use schema_fhir::FhirError;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_x12::{ClaimMatch, answered_claim, payer_numbers, same_claim};
 use serde_json::Value;
 
+use super::known;
 use crate::corrections::check_not_moved;
 use crate::error::ApiError;
 use crate::fhir::{derived, index, stored};
@@ -36,6 +38,10 @@ pub(super) struct Items<'a> {
     pub(super) records: Vec<EntityId>,
     /// The ids that drafts of the part have.
     pub(super) used: BTreeSet<String>,
+    /// Whether the part is a document. Senders reuse the ids of entries for other events.
+    pub(super) is_document: bool,
+    /// When the document was written that this one replaces, as in its entries' tags.
+    pub(super) replaced: Option<String>,
 }
 
 fn conflict(place: &str, reason: &str) -> ApiError {
@@ -48,7 +54,69 @@ fn code(resource: &Value) -> Option<&str> {
     names.iter().find_map(|name| resource[name]["coding"][0]["code"].as_str())
 }
 
+/// When a result, vaccination, dose, procedure or encounter took place.
+fn event_time(resource: &Value) -> Option<&str> {
+    let pointers = match resource["resourceType"].as_str()? {
+        "Observation" | "DiagnosticReport" | "MedicationAdministration" => {
+            ["/effectiveDateTime", "/effectivePeriod/start"]
+        }
+        "Procedure" => ["/performedDateTime", "/performedPeriod/start"],
+        "Encounter" => ["/period/start", "/period/end"],
+        "Immunization" => ["/occurrenceDateTime"; 2],
+        "MedicationDispense" => ["/whenHandedOver"; 2],
+        _ => return None,
+    };
+    pointers.iter().find_map(|pointer| resource.pointer(pointer)?.as_str())
+}
+
+/// Whether two entries with one id describe one event: a measurement at the same time, or anything
+/// else on the same day. A panel without a time is identified by its members.
+fn is_same_event(sent: &Value, stored: &Value) -> bool {
+    let (one, other) = match (event_time(sent), event_time(stored)) {
+        (Some(one), Some(other)) => (one, other),
+        (None, None) => {
+            return ["result", "hasMember"].iter().all(|name| {
+                let lists = sent[name].as_array().zip(stored[name].as_array());
+                lists.is_none_or(|(sent, stored)| sent.iter().any(|one| stored.contains(one)))
+            });
+        }
+        (None, Some(_)) | (Some(_), None) => return false,
+    };
+    match [one, other].map(DateTime::parse_from_rfc3339) {
+        [Ok(one), Ok(other)] if sent["resourceType"] == "Observation" => one == other,
+        [Ok(one), Ok(other)] if one == other => true,
+        _ => one.bytes().zip(other.bytes()).take("2000-01-01".len()).all(|(one, two)| one == two),
+    }
+}
+
 impl Items<'_> {
+    /// Notes that the part replaces the stored document with an id, if its draft says so.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub(super) async fn note_replaced(&mut self, id: &str, draft: &Value) -> Result<(), ApiError> {
+        let mut relations = draft["relatesTo"].as_array().into_iter().flatten();
+        if relations.any(|one| one["code"] == "replaces") {
+            let stored = self.read("Composition", id.to_owned()).await?;
+            self.replaced = stored.and_then(|one| known::tag(&one.body).map(str::to_owned));
+        }
+        Ok(())
+    }
+
+    /// The stored entry that an entry of a document updates: the same event; else one that is only
+    /// planned, has no time yet, or was written by the replaced document.
+    fn entry(&self, stored: &[StoredItem], entry: &Value) -> Option<usize> {
+        let is_open = |one: &Value| {
+            one.is_null()
+                || event_time(one).is_none() && event_time(entry).is_some()
+                || ["planned", "preparation"].iter().any(|status| one["status"] == *status)
+                || self.replaced.is_some() && known::tag(one) == self.replaced.as_deref()
+        };
+        let same =
+            stored.iter().position(|one| !one.body.is_null() && is_same_event(entry, &one.body));
+        same.or_else(|| stored.iter().position(|one| is_open(&one.body)))
+    }
+
     /// The item that a draft describes. `first` is the id derived from its name, and the references
     /// of `resource` are resolved.
     ///
@@ -68,6 +136,7 @@ impl Items<'_> {
                 one.body.is_null()
                     || one.body["request"]["reference"] == resource["request"]["reference"]
             }),
+            _ if self.is_document => self.entry(&stored, resource),
             _ => (!stored.is_empty()).then_some(0),
         };
         let same = match same {
@@ -220,6 +289,7 @@ impl Items<'_> {
             !self.used.contains(&one.id)
                 && index::identifiers(&one.body).contains(&identifier)
                 && code(&one.body) == code(resource)
+                && (!self.is_document || is_same_event(resource, &one.body))
                 && when.iter().all(|name| one.body[name] == resource[name])
         });
         Ok(same.pop().filter(|_| same.is_empty()))

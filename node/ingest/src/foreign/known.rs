@@ -105,7 +105,7 @@ pub(super) async fn standing(
 }
 
 /// When the sender wrote what a stored resource says.
-fn tag(resource: &Value) -> Option<&str> {
+pub(super) fn tag(resource: &Value) -> Option<&str> {
     let tags = resource.pointer("/meta/tag")?.as_array()?;
     let tag = tags.iter().find(|tag| tag["system"] == STATED_AT)?;
     tag["code"].as_str()

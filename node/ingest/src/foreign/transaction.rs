@@ -105,7 +105,7 @@ pub(super) async fn transaction(
     let mut references: References =
         named.iter().map(|one| (link_of(one.draft), one.reference.clone())).collect();
     if ITEM_FORMATS.iter().any(|format| format.as_str() == sent.format) {
-        locate(gateway, snapshot, (&mut named, &mut references), sent.source).boxed().await?;
+        locate(gateway, snapshot, (&mut named, &mut references), sent).boxed().await?;
     }
     let (mut entries, mut written, mut settled) = (Vec::new(), Vec::new(), Vec::new());
     for one in &named {
@@ -200,11 +200,16 @@ async fn locate(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
     (named, references): (&mut [NamedDraft<'_>], &mut References),
-    source: &SourceId,
+    sent: &Sent<'_>,
 ) -> Result<(), ApiError> {
+    let (source, is_document) = (sent.source, sent.format == Format::Cda.as_str());
     let patients = named.iter().filter(|one| one.draft.resource_type() == "Patient");
     let patients: Vec<EntityId> = patients.map(|one| gateway.patient(&one.id)).collect();
-    let mut items = Items { gateway, snapshot, records: Vec::new(), used: BTreeSet::new() };
+    let (records, used, replaced) = Default::default();
+    let mut items = Items { gateway, snapshot, records, used, is_document, replaced };
+    for one in named.iter().filter(|one| one.draft.resource_type() == "Composition") {
+        items.note_replaced(&one.id, one.draft.resource.expose()).await?;
+    }
     for patient in &patients {
         items.records.extend(merged::records(snapshot, patient).await?);
     }

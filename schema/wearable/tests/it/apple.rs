@@ -194,9 +194,12 @@ fn a_broken_export_ends_with_what_is_wrong() {
     let cut = export(&weight).replace("</HealthData>\n", " <Record type=\"HK");
     let endless =
         export(&weight).replace("</HealthData>\n", " <Record type=\"") + &"x".repeat(9 << 20);
-    for (text, code) in
-        [(cut, "MED-FILE-003"), (endless, "MED-FILE-004"), (String::new(), "MED-FILE-002")]
-    {
+    for (text, code) in [
+        (cut, "MED-FILE-003"),
+        (endless, "MED-FILE-004"),
+        (export(&weight).repeat(2), "MED-FILE-002"),
+        (String::new(), "MED-FILE-002"),
+    ] {
         let found: Vec<_> = AppleHealthParts::new(text.as_bytes()).collect();
         let last = found.last().unwrap().as_ref().unwrap_err();
         assert_eq!(last.code.as_str(), code);

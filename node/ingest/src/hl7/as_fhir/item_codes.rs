@@ -29,6 +29,8 @@ const CATCH_ALL: [&str; 20] = [
     "261665006",
     "999",
 ];
+/// Words that belong to the strength of a drug, not to its name.
+const UNITS: [&str; 10] = ["g", "iu", "mcg", "meq", "mg", "ml", "mmol", "ug", "unit", "units"];
 /// Characters that two words must share at their start to count as forms of one word.
 const STEM_CHARACTERS: usize = 5;
 
@@ -68,6 +70,16 @@ fn is_within(part: &BTreeSet<String>, whole: &BTreeSet<String>) -> bool {
         |long: &str, short: &str| short.len() >= STEM_CHARACTERS && long.starts_with(short);
     part.iter()
         .all(|one| whole.iter().any(|two| one == two || extends(one, two) || extends(two, one)))
+}
+
+/// Whether two texts name one drug, apart from its strength and from words that only one has.
+pub(super) fn is_same_drug(one: &Value, other: &Value) -> bool {
+    let [one, other] = [one, other].map(|concept| {
+        let mut name = words(concept);
+        name.retain(|word| !word.starts_with(char::is_numeric) && !UNITS.contains(&word.as_str()));
+        name
+    });
+    !one.is_empty() && !other.is_empty() && (is_within(&one, &other) || is_within(&other, &one))
 }
 
 fn is_catch_all(coding: &Value) -> bool {

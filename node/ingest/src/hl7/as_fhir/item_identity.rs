@@ -5,11 +5,13 @@
 use schema_v2map::Action;
 use serde_json::{Map, Value, json};
 
-use super::item_codes::{CodeMatch, compare};
+use super::item_codes::{CodeMatch, compare, is_same_drug};
 use crate::identity::Authorities;
 
 /// The system of the tag that names the sender who introduced a number without an authority.
 const ASSIGNED_BY: &str = "urn:medulla:assigned-by";
+/// The URL of the extension with the drug that was ordered (RXO-1).
+const ORDERED_DRUG: &str = "urn:medulla:ordered-drug";
 /// The prefix of the senders' URIs in `meta.source`.
 pub(super) const SOURCE_URI: &str = "urn:medulla:source:";
 
@@ -252,7 +254,7 @@ impl Comparison<'_> {
         let (rules, stored) = (rules(item.resource_type), candidate.body);
         let element = |body: &Map<String, Value>| body.get(rules.code).cloned().unwrap_or_default();
         let sent_code = element(item.body);
-        let code = compare((&sent_code, item.aliases), &element(stored));
+        let code = compare_codes(item, stored, (&sent_code, &element(stored)));
         if let Some(earlier) = candidate.claimed_by {
             let is_other = match compare((&sent_code, &[]), &element(earlier)) {
                 CodeMatch::Unknown if !rules.code.is_empty() => false,
@@ -355,6 +357,32 @@ impl Comparison<'_> {
     }
 }
 
+/// Compares the codes of two items. A placer refers to a prescription by the drug that it ordered,
+/// although the pharmacy may have encoded another product or strength.
+fn compare_codes(
+    item: &Item<'_>,
+    stored: &Map<String, Value>,
+    (sent, known): (&Value, &Value),
+) -> CodeMatch {
+    let code = compare((sent, item.aliases), known);
+    let is_about_prescription =
+        item.resource_type == "MedicationRequest" && item.action == Action::Other;
+    if code == CodeMatch::Same || code == CodeMatch::Unknown || !is_about_prescription {
+        return code;
+    }
+    let mut extensions = stored.get("extension").and_then(Value::as_array).into_iter().flatten();
+    let ordered = extensions.find(|one| one["url"] == ORDERED_DRUG);
+    let ordered = ordered.map_or(&Value::Null, |one| &one["valueCodeableConcept"]);
+    if compare((sent, item.aliases), ordered) == CodeMatch::Same {
+        // It ranks below an item that has this drug now.
+        CodeMatch::Unknown
+    } else if item.is_stop() && (is_same_drug(sent, known) || is_same_drug(sent, ordered)) {
+        CodeMatch::Reworded
+    } else {
+        code
+    }
+}
+
 /// Whether one of two charges is a credit and the other is not, or they credit different amounts.
 fn is_other_transaction(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
     let credited = |body: &Map<String, Value>| {
@@ -375,7 +403,7 @@ fn shares_result(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
 
 /// Whether two reports with one number are about different collections. The results decide, because
 /// a collection time can be corrected.
-fn is_other_collection(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
+pub(super) fn is_other_collection(item: &Item<'_>, stored: &Map<String, Value>) -> bool {
     fn collected(report: &Map<String, Value>) -> Option<&str> {
         let start = || report.get("effectivePeriod")?.get("start");
         report.get("effectiveDateTime").or_else(start)?.as_str()

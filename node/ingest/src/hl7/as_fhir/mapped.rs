@@ -178,7 +178,9 @@ impl ResourceMaker<'_> {
             let renamed = self.links(&mut drafts.items, resource, (&ids, &stay)).await?;
             let [said, defaults] = [&resource.stated, &resource.defaults]
                 .map(|elements| renamed_in(elements.expose(), &renamed));
+            let content = said.get("content").filter(|_| matches!(trigger, "T05" | "T06")).cloned();
             self.lay(&mut drafts, (resource, located), (said, defaults), stated_at);
+            append(&mut drafts, located, content);
         }
         // After all others, so that an item's own segments take precedence.
         for Settled { resource, others, .. } in &all {
@@ -263,8 +265,8 @@ impl ResourceMaker<'_> {
                 }
                 Lookup::Ambiguous if is_essential => {
                     return Err(conflict(format!(
-                        "{}: the number does not identify one item; expected its assigning \
-                         authority and the code of the stored item",
+                        "{}: the number does not identify one item; it fits several, or the stored \
+                         item is of another drug, service or facility",
                         resource.position
                     )));
                 }
@@ -357,7 +359,9 @@ impl ResourceMaker<'_> {
         at: Timestamp,
     ) {
         let kind = resource.resource_type.as_str();
-        let (said, defaults, ended) = match item_of(resource).0.is_status_only(located.body()) {
+        let is_status_only = resource.is_refusal && located.body().is_some()
+            || item_of(resource).0.is_status_only(located.body());
+        let (said, defaults, ended) = match is_status_only {
             true => (status_of(&said), Map::new(), &[][..]),
             false => (said, defaults, &resource.ended[..]),
         };
@@ -371,12 +375,30 @@ impl ResourceMaker<'_> {
             fill(self, fields, said);
         } else {
             ended.iter().for_each(|name| drop(fields.shift_remove(name)));
+            // A refusal without a status overtakes no other message.
+            if !resource.is_refusal || said.contains_key("status") {
+                stated::set(fields, at);
+            }
             overlay(self, fields, said);
-            stated::set(fields, at);
         }
         fill(self, fields, defaults);
         draft.position = Some(resource.position);
         drafts.push(Some(draft));
+    }
+}
+
+/// Adds the `content` of an addendum to that of the stored document with the same number.
+fn append(drafts: &mut Drafts, located: &Located, content: Option<Value>) {
+    let Some((stored, content)) = located.body().zip(content) else { return };
+    let Some(draft) = drafts.find("DocumentReference", &located.id) else { return };
+    let parts = [&stored["content"], &content].into_iter().filter_map(Value::as_array).flatten();
+    // A notification without content leaves an attachment that has only a title.
+    let has_content =
+        |one: &&Value| ["data", "url"].iter().any(|at| one["attachment"][at].is_string());
+    let parts: Vec<&Value> = parts.filter(has_content).collect();
+    if !parts.is_empty() {
+        draft.body.insert("content".to_owned(), json!([]));
+        absorb(&mut draft.body, Map::from_iter([("content".to_owned(), json!(parts))]));
     }
 }
 

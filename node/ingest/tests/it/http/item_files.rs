@@ -218,3 +218,65 @@ async fn an_id_of_two_patients_results_is_not_read() {
         }
     }
 }
+
+/// The document with a number, written on that day of November, with one result under a fixed id.
+fn result_document(number: u32, (day, value): (&str, u32), header: &str) -> String {
+    let result = format!(
+        r#"<entry><observation classCode="OBS" moodCode="EVN">
+          <templateId root="2.16.840.1.113883.10.20.22.4.2"/><id root="1.2.6" extension="1"/>
+          <code code="3040-3" codeSystem="2.16.840.1.113883.6.1"/><statusCode code="completed"/>
+          <effectiveTime value="{day}"/><value xsi:type="PQ" value="{value}" unit="U/L"/>
+        </observation></entry></section>"#
+    );
+    document("A", "N", "")
+        .replace(r#""1.2.8" extension="A""#, &format!(r#""1.2.8" extension="{number}""#))
+        .replace("20261120", &format!("202611{number}"))
+        .replace("</recordTarget>", &format!("</recordTarget>{header}"))
+        .replace("</section>", &result)
+}
+
+#[tokio::test]
+async fn an_entry_id_of_another_day_is_another_result_unless_the_document_is_replaced() {
+    let node = Node::new().await;
+    let result = async |number, result, header| {
+        stored(&node, result_document(number, result, header), "Observation").await
+    };
+    let first = result(10, ("20261001", 40), "").await;
+    let second = result(11, ("20261002", 50), "").await;
+    assert_ne!(first, second);
+    assert_eq!(result(12, ("20261001", 41), "").await, first);
+    let replaces = r#"<relatedDocument typeCode="RPLC"><parentDocument>
+        <id root="1.2.8" extension="11"/></parentDocument></relatedDocument>"#;
+    assert_eq!(result(13, ("20261003", 50), replaces).await, second);
+}
+
+#[tokio::test]
+async fn a_retracted_document_leaves_the_entries_of_other_documents_pat_15() {
+    for selected in ["DocumentReference", "Composition"] {
+        let node = Node::new().await;
+        let text = |number, value| result_document(number, ("20261001", value), "");
+        let first = stored(&node, text(10, 40), selected).await;
+        let result = stored(&node, text(10, 40), "Observation").await;
+        let second = stored(&node, text(11, 400), selected).await;
+        let subject = read(&node, &result).await["subject"]["reference"].clone();
+        let patient = subject.as_str().unwrap().strip_prefix("Patient/").unwrap();
+        let retract = async |item: &str| {
+            let request = json!({ "patient": patient, "items": [item], "reason": "Misfiled" });
+            node.post("/api/v1/corrections/retract", &request).await.expect(200);
+        };
+        retract(&second).await;
+        // The same file again is a repeat, which stores nothing.
+        upload(&node, text(11, 400)).await.expect(200);
+        assert_eq!(read(&node, &result).await["valueQuantity"]["value"], 40);
+        retract(&first).await;
+        node.get(&format!("/fhir/{result}")).await.expect(410);
+    }
+}
+
+#[tokio::test]
+async fn two_documents_in_one_file_are_quarantined_loss_1() {
+    let node = Node::new().await;
+    let answer = upload(&node, document("A", "N", "") + &document("B", "N", "")).await;
+    assert!(answer.text.contains("one document per file"), "{}", answer.text);
+    assert_eq!(node.get("/api/v1/quarantine").await.list("/items").len(), 1);
+}

@@ -301,3 +301,59 @@ async fn a_control_specimen_is_test_data() {
     assert_eq!(feed.world.quarantined().await.len(), 2);
     feed.send(("LAB", "ORU^R01", "1"), &[obr, obx, "SPM|1|||SER|||||||P"]).await;
 }
+
+#[tokio::test]
+async fn a_stop_may_name_the_ordered_drug_or_another_strength() {
+    let ordered = "RXO|LAN^Lanoxin^L|125||ug";
+    for number in ["5^CPOE", "5"] {
+        let mut feed = Feed::new().await;
+        let orc = |control: &str| format!("ORC|{control}|{number}");
+        feed.send(("CPOE", "RDE^O11", "1"), &[&orc("NW"), ordered, DIGOXIN]).await;
+        feed.send(("CPOE", "OMP^O09", "1"), &[&orc("DC"), ordered]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG stopped"]);
+    }
+    for (stored, stopped, code) in [
+        ("^Senna 8", "^Senna 8 mg", "AA"),
+        ("D1^Digoxin 125 ug^L", "D2^Digoxin 250 ug tablet^L", "AA"),
+        ("I1^Insulin glargine^L", "I2^Insulin lispro^L", "AE"),
+    ] {
+        let (mut feed, header) = (Feed::new().await, ("RX", "RDE^O11", "1"));
+        feed.send(header, &["ORC|NW|5^RX", &format!("RXE||{stored}")]).await;
+        let ack = feed.exchange(header, &["ORC|DC|5^RX", &format!("RXE||{stopped}")]).await;
+        let [drug] = &feed.drugs("1").await[..] else { panic!("{stopped}") };
+        assert_eq!((ack.msa().0, drug.ends_with("stopped")), (code, code == "AA"), "{stopped}");
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_changes_nothing_and_a_replaced_order_stops() {
+    let header = ("RX", "RDE^O11", "1");
+    for replaced in ["RP", "RQ", "RU"] {
+        let mut feed = Feed::new().await;
+        feed.send(header, &["ORC|NW|5", DIGOXIN]).await;
+        let before = feed.world.resources("NORTH.1", "MedicationRequest").await;
+        for refusal in ["UA", "UC", "UD", "UF", "UH", "UM", "UR", "UX", "DF"] {
+            feed.send(header, &[&format!("ORC|{refusal}|5"), "RXE||DIG^Digoxin^L|500||ug"]).await;
+        }
+        feed.send(header, &["ORC|UX|5", INSULIN]).await;
+        assert_eq!(feed.world.resources("NORTH.1", "MedicationRequest").await, before);
+        feed.send(header, &[&format!("ORC|{replaced}|5"), DIGOXIN, "ORC|RO|6", INSULIN]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG stopped", "INS active"]);
+        feed.send(header, &["ORC|UM|5|||IP", DIGOXIN]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG active", "INS active"]);
+    }
+}
+
+#[tokio::test]
+async fn an_addendum_under_the_number_of_its_document_keeps_both_texts() {
+    let mut feed = Feed::new().await;
+    let txa = "TXA|1|CN||||||||||300";
+    for (kind, text) in [("MDM^T02", "one"), ("MDM^T06", "two"), ("MDM^T06", "two")] {
+        feed.send(("DOC", kind, "1"), &[txa, &format!("OBX|1|TX|N^Note||{text}")]).await;
+    }
+    feed.send(("DOC", "MDM^T05", "1"), &[txa]).await;
+    let pointers = ["/content/0/attachment/data", "/content/1/attachment/data"];
+    assert_eq!(feed.listed(("1", "DocumentReference"), pointers).await, ["b25l dHdv"]);
+    let documents = feed.world.resources("NORTH.1", "DocumentReference").await;
+    assert_eq!(documents[0]["content"].as_array().unwrap().len(), 2);
+}
