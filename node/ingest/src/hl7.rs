@@ -21,6 +21,7 @@ mod read;
 mod rehearse;
 mod removed_results;
 mod replay;
+mod result_context;
 mod unread_segments;
 pub(crate) mod written;
 

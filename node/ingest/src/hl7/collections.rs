@@ -5,15 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors_runtime::{SubmitError, query};
 use actors_store::Snapshot;
+use schema_hl7::message::Message;
 use schema_hl7::typed::{Collection, Results};
 use schema_hl7::{Hl7Error, MessagePosition};
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{EntityId, ObservationId};
+use schema_types::ids::{EntityId, MessageDigest, ObservationId};
 use schema_wire::journal::StoredBody;
 
 use super::as_fhir::conflict;
 use super::merged_results::{LOOKUPS_AT_ONCE_MAX, patient_specific_id};
+use super::result_context::{Context, Contexts, sequence};
+use crate::corrections::CorrectedItems;
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::Gateway;
 use crate::item_id::{ITEMS_PER_NUMBER_MAX, TOO_MANY};
@@ -23,6 +26,10 @@ const OBSERVATION: &str = "Observation";
 const HOUR_MICROS: u64 = 3_600_000_000;
 /// The versions of a stored result that are compared, the latest first.
 const VERSIONS_COMPARED_MAX: usize = 8;
+/// The archived messages that are read for the results with one name, the nearest in time first.
+const MESSAGES_COMPARED_MAX: usize = 64;
+/// More results with one name in a message keep the ids of their positions.
+const NAMESAKES_MAX: usize = ITEMS_PER_NUMBER_MAX / 2;
 
 /// A result of the patient that has one of the names.
 struct Candidate {
@@ -35,6 +42,31 @@ struct Candidate {
     is_removed: bool,
     latest: Observation,
     earlier: Vec<Observation>,
+    context: Context,
+}
+
+/// A result of the message.
+struct Sent<'a> {
+    /// Its position among the results of the message.
+    index: usize,
+    result: &'a Observation,
+    collection: &'a Collection,
+    context: Context,
+    is_confirmation: bool,
+}
+
+/// The stored result that a received one is about. `Err`: a correction does not identify one.
+type Selected<'c> = Result<Option<&'c Candidate>, ()>;
+
+/// The decisions for the results of a message.
+#[derive(Default)]
+struct Assignment {
+    /// The ids that are taken, each with its other ids.
+    ids: BTreeMap<ObservationId, Vec<ObservationId>>,
+    /// The id and status of each result, by `Sent::index`; `None` if it is left out.
+    decided: BTreeMap<usize, Option<(ObservationId, ObservationStatus)>>,
+    withdrawals: Vec<Observation>,
+    warnings: Vec<Hl7Error>,
 }
 
 /// The patient's records, and where their results are looked for.
@@ -42,58 +74,195 @@ struct Lookup<'a> {
     snapshot: &'a dyn Snapshot,
     patient: &'a EntityId,
     records: &'a [EntityId],
+    corrected: &'a CorrectedItems,
     /// The records from which a patient-specific id can be derived.
     origins: BTreeSet<&'a EntityId>,
 }
 
-/// Gives each result the id of the stored result of the same collection, or a free one. Returns a
-/// warning for each correction that fits several; it is stored as a separate result.
+/// Gives each result the id of the stored result that it is about, or a free one. Returns a warning
+/// for each correction that does not identify one; it changes no stored result.
 ///
 /// # Errors
 /// `MED-PAT-010` when no id is free, or why the store cannot be read.
 pub(super) async fn assign_ids(
-    gateway: &Gateway,
+    (gateway, message): (&Gateway, &Message),
     patient: &EntityId,
     results: &mut Results,
 ) -> Result<Vec<Hl7Error>, SubmitError> {
     let snapshot = &RenewedSnapshot::begin(&gateway.runtime).await?;
     let (records, corrected) = merged::records_and_corrections(snapshot, patient).await?;
     let origins = records.iter().chain(corrected.origins()).collect();
-    let lookup = Lookup { snapshot, patient, records: &records, origins };
-    let Results { observations, collections, other_names, confirmed, .. } = results;
-    other_names.retain(|id, _| !collections.contains_key(id));
-    let (confirmations, mut assigned) = (std::mem::take(confirmed), BTreeMap::new());
-    let mut warnings = Vec::new();
-    for chunk in observations.chunks_mut(LOOKUPS_AT_ONCE_MAX) {
+    let lookup = Lookup { snapshot, patient, records: &records, corrected: &corrected, origins };
+    let (mut assignment, mut archived) = (Assignment::default(), BTreeMap::new());
+    let groups = namesakes(results, &Contexts::of(message));
+    for chunk in groups.chunks(LOOKUPS_AT_ONCE_MAX) {
         let mut lookups = Vec::with_capacity(chunk.len());
-        for one in chunk.iter() {
-            lookups.push(lookup.candidates(collections.get(&one.id)));
+        for group in chunk {
+            lookups.push(lookup.candidates(group.first().map(|one| one.collection)));
         }
         let found = futures::future::try_join_all(lookups).await?;
-        for (sent, stored) in chunk.iter_mut().zip(found) {
-            let is_confirmation = confirmations.contains(&sent.id);
-            if let Some(collection) = collections.get(&sent.id) {
-                let open = stored.iter().filter(|one| !assigned.contains_key(&one.id)).collect();
-                let same = select((sent, collection), is_confirmation, open).unwrap_or_else(|()| {
-                    ambiguous(sent).add_to(&mut warnings);
-                    None
-                });
-                let (id, others) = ids(collection, same, &stored, &assigned)?;
-                sent.id = id.clone();
-                assigned.insert(id, others);
+        for (group, mut stored) in chunk.iter().zip(found) {
+            lookup.add_contexts((gateway, &mut archived), group, &mut stored).await?;
+            let are_peers = |one: &Sent<'_>, next: &Sent<'_>| {
+                one.context.subject == next.context.subject
+                    && one.result.effective_at == next.result.effective_at
+            };
+            for peers in group.chunk_by(are_peers) {
+                assignment.decide(peers, &stored)?;
             }
-            confirmed.extend(is_confirmation.then(|| sent.id.clone()));
         }
     }
-    other_names.extend(assigned);
-    Ok(warnings)
+    drop(groups);
+    Ok(assignment.apply(results))
 }
 
-fn ambiguous(sent: &Observation) -> Hl7Error {
-    let sequence = sent.provenance.position.strip_prefix("OBX-");
-    let sequence = sequence.and_then(|number| number.parse().ok()).unwrap_or(0);
-    let reason = "the correction does not identify one collection of the order; none is changed";
-    Hl7Error::data_type(MessagePosition::segment("OBX", sequence), reason)
+/// The results that are looked up, grouped by name, in the order of the message.
+fn namesakes<'a>(results: &'a Results, contexts: &Contexts) -> Vec<Vec<Sent<'a>>> {
+    let mut groups: BTreeMap<Vec<ObservationId>, Vec<Sent<'a>>> = BTreeMap::new();
+    for (index, result) in results.observations.iter().enumerate() {
+        let Some(collection) = results.collections.get(&result.id) else { continue };
+        let is_confirmation = results.confirmed.contains(&result.id);
+        let sent =
+            Sent { index, result, collection, context: contexts.get(result), is_confirmation };
+        groups.entry(collection.ids(1)).or_default().push(sent);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.retain(|group| {
+        group.len() <= NAMESAKES_MAX || group.iter().any(|one| !one.collection.is_series)
+    });
+    groups.sort_by_key(|group| group.first().map(|one| one.index));
+    groups
+}
+
+impl Sent<'_> {
+    /// Whether it makes sense only as a statement about an earlier result.
+    const fn refers_back(&self) -> bool {
+        self.is_confirmation
+            || matches!(
+                self.result.status,
+                ObservationStatus::Corrected | ObservationStatus::Withdrawn
+            )
+    }
+}
+
+impl Assignment {
+    /// Decides for results that have the same name, subject and time.
+    fn decide(&mut self, peers: &[Sent<'_>], stored: &[Candidate]) -> Result<(), SubmitError> {
+        let Some(first) = peers.first() else { return Ok(()) };
+        let subject = &first.context.subject;
+        let is_simultaneous = |one: &Candidate| has_same_time(first.result, &one.latest);
+        let mut open: Vec<_> =
+            stored.iter().filter(|one| !self.ids.contains_key(&one.id)).collect();
+        let is_contested = open.iter().any(|one| is_simultaneous(one));
+        open.retain(|one| !one.context.subject.contradicts(subject));
+        if open.iter().any(|one| is_simultaneous(one) && one.context.subject == *subject) {
+            open.retain(|one| one.context.subject == *subject);
+        }
+        let mut same: Vec<_> = open.iter().copied().filter(|one| is_simultaneous(one)).collect();
+        let refers_back = peers.iter().all(Sent::refers_back);
+        let selected = if same.is_empty() && is_contested && refers_back {
+            vec![Err(()); peers.len()]
+        } else if peers.len() > 1 || same.len() > 1 || first.collection.is_series {
+            same.sort_by_key(|one| {
+                (one.latest.status == ObservationStatus::Withdrawn, sequence(&one.latest))
+            });
+            self.pair(peers, same)
+        } else {
+            vec![select((first.result, first.collection), first.is_confirmation, open)]
+        };
+        // Found results first, so that their ids are not given to new ones.
+        let mut selected: Vec<_> = peers.iter().zip(selected).collect();
+        selected.sort_by_key(|(_, same)| !matches!(same, Ok(Some(_))));
+        for (sent, same) in selected {
+            let mut status = sent.result.status;
+            if same.is_err() {
+                let position = MessagePosition::segment("OBX", sequence(sent.result));
+                let reason = "the correction does not identify one result of the order; none is \
+                              changed";
+                Hl7Error::data_type(position, reason).add_to(&mut self.warnings);
+            }
+            // The patient would apply a correction with a new id to the value with the same time.
+            if same.unwrap_or(None).is_none()
+                && sent.refers_back()
+                && stored.iter().any(is_simultaneous)
+            {
+                if status == ObservationStatus::Withdrawn {
+                    self.decided.insert(sent.index, None);
+                    continue;
+                }
+                status = ObservationStatus::Final;
+            }
+            let (id, others) = ids(sent.collection, same.unwrap_or(None), stored, &self.ids)?;
+            self.decided.insert(sent.index, Some((id.clone(), status)));
+            self.ids.insert(id, others);
+        }
+        Ok(())
+    }
+
+    /// Pairs results that only their values and their order tell apart.
+    fn pair<'c>(&mut self, peers: &[Sent<'_>], mut open: Vec<&'c Candidate>) -> Vec<Selected<'c>> {
+        let is_preliminary = |one: &Observation| one.status == ObservationStatus::Preliminary;
+        let is_withdrawn = |one: &Observation| one.status == ObservationStatus::Withdrawn;
+        let completes = open.iter().all(|one| is_preliminary(&one.latest))
+            && peers.iter().all(|one| one.context.is_report_final && !is_preliminary(one.result));
+        let is_text = peers.iter().all(|one| one.context.is_line && !is_withdrawn(one.result));
+        if is_text && open.len() > 1 && (peers.len() > 1 || completes) {
+            let mut lines = open.into_iter();
+            let selected = peers.iter().map(|_| Ok(lines.next())).collect();
+            if let Some(last) = peers.last().filter(|_| completes) {
+                lines.for_each(|line| self.withdraw(line, last.result));
+            }
+            return selected;
+        }
+        let mut take_equal = |sent: &Sent<'_>| {
+            let is_equal = |old: &Observation| old.value == sent.result.value;
+            let at = open.iter().position(|one| is_equal(&one.latest));
+            let at = at.or_else(|| open.iter().position(|one| one.earlier.iter().any(is_equal)));
+            at.map(|at| open.remove(at))
+        };
+        let equal: Vec<_> = peers.iter().map(&mut take_equal).collect();
+        open.retain(|one| one.is_removed || !is_withdrawn(&one.latest));
+        let (unpaired, left) = (equal.iter().filter(|one| one.is_none()).count(), open.len());
+        let mut open = open.into_iter().peekable();
+        let rest = |(sent, equal): (&Sent<'_>, Option<&'c Candidate>)| match equal {
+            Some(equal) => Ok(Some(equal)),
+            None if unpaired < left && sent.refers_back() => Err(()),
+            None if unpaired < left => Ok(None),
+            None => Ok(open.next_if(|one| {
+                unpaired == left || sent.refers_back() || is_preliminary(&one.latest)
+            })),
+        };
+        peers.iter().zip(equal).map(rest).collect()
+    }
+
+    /// Withdraws a line of a preliminary text that the final text does not have.
+    fn withdraw(&mut self, line: &Candidate, by: &Observation) {
+        if line.is_removed {
+            return;
+        }
+        self.ids.insert(line.id.clone(), Vec::new());
+        let (id, value) = (line.id.clone(), line.latest.value.clone());
+        let status = ObservationStatus::Withdrawn;
+        self.withdrawals.push(Observation { id, value, status, ..by.clone() });
+    }
+
+    fn apply(mut self, results: &mut Results) -> Vec<Hl7Error> {
+        let confirmations = std::mem::take(&mut results.confirmed);
+        for (index, mut result) in std::mem::take(&mut results.observations).into_iter().enumerate()
+        {
+            let is_confirmation = confirmations.contains(&result.id);
+            if let Some(decided) = self.decided.remove(&index) {
+                results.other_names.remove(&result.id);
+                let Some(decided) = decided else { continue };
+                (result.id, result.status) = decided;
+            }
+            results.confirmed.extend(is_confirmation.then(|| result.id.clone()));
+            results.observations.push(result);
+        }
+        results.observations.extend(self.withdrawals);
+        results.other_names.extend(self.ids);
+        self.warnings
+    }
 }
 
 /// The id of a result, and its other ids without those of other stored results.
@@ -118,13 +287,12 @@ fn ids(
     Ok((id, others))
 }
 
-/// The stored result that a received one repeats, completes or corrects. `Err`: a correction fits
-/// several.
+/// The stored result that a received one repeats, completes or corrects.
 fn select<'c>(
     (sent, collection): (&Observation, &Collection),
     is_confirmation: bool,
     mut stored: Vec<&'c Candidate>,
-) -> Result<Option<&'c Candidate>, ()> {
+) -> Selected<'c> {
     stored.sort_by_key(|one| one.is_removed);
     let repeats = |old: &Observation| has_same_time(sent, old) && old.value == sent.value;
     let same = stored.iter().find(|one| has_same_time(sent, &one.latest));
@@ -187,6 +355,28 @@ fn continues((sent, collection): (&Observation, &Collection), stored: &Observati
 }
 
 impl Lookup<'_> {
+    /// Reads the contexts of stored results. `archived` has the messages that were already read.
+    async fn add_contexts(
+        &self,
+        (gateway, archived): (&Gateway, &mut BTreeMap<MessageDigest, Contexts>),
+        sent: &[Sent<'_>],
+        stored: &mut [Candidate],
+    ) -> Result<(), SubmitError> {
+        let mut nearest: Vec<&mut Candidate> = stored.iter_mut().collect();
+        nearest.sort_by_cached_key(|one| {
+            sent.iter().map(|sent| hours_apart(sent.result, &one.latest)).min()
+        });
+        let limit = archived.len() + MESSAGES_COMPARED_MAX;
+        for one in nearest {
+            let digest = one.latest.provenance.message;
+            if !archived.contains_key(&digest) && archived.len() < limit {
+                archived.insert(digest, Contexts::archived(gateway, self.snapshot, digest).await?);
+            }
+            one.context = archived.get(&digest).map(|all| all.get(&one.latest)).unwrap_or_default();
+        }
+        Ok(())
+    }
+
     /// The patient's results with one of the names, up to the first position that nobody uses.
     async fn candidates(
         &self,
@@ -198,7 +388,11 @@ impl Lookup<'_> {
             let mut is_used = false;
             for name in collection.ids(position) {
                 let (tenant, id) = (self.patient.tenant(), name.as_str());
-                if query::resource_owner(self.snapshot, tenant, OBSERVATION, id).await?.is_none() {
+                if self.corrected.latest((OBSERVATION, id)).is_none()
+                    && query::resource_owner(self.snapshot, tenant, OBSERVATION, id)
+                        .await?
+                        .is_none()
+                {
                     continue;
                 }
                 is_used = true;
@@ -230,9 +424,24 @@ impl Lookup<'_> {
                 StoredBody::Json(_) | StoredBody::Deleted => None,
             });
             let Some(latest) = versions.next() else { continue };
-            let (name, earlier) = (name.clone(), versions.collect());
-            return Ok(Some(Candidate { position, name, id, is_removed, latest, earlier }));
+            let (name, earlier, context) = (name.clone(), versions.collect(), Context::default());
+            return Ok(Some(Candidate {
+                position,
+                name,
+                id,
+                is_removed,
+                latest,
+                earlier,
+                context,
+            }));
         }
-        Ok(None)
+        // A result that a correction has removed can be read only by its version.
+        let removed = self.corrected.latest((OBSERVATION, id.as_str()));
+        let Some((record, _, entry)) = removed else { return Ok(None) };
+        let version = Some(entry.previous_version);
+        let old = query::resource(self.snapshot, record, OBSERVATION, id.as_str(), version).await?;
+        let Some(StoredBody::Observation(old)) = old.map(|old| old.body) else { return Ok(None) };
+        let (name, earlier, context) = (name.clone(), Vec::new(), Context::default());
+        Ok(Some(Candidate { position, name, id, is_removed: true, latest: *old, earlier, context }))
     }
 }

@@ -217,9 +217,8 @@ impl Intake<'_> {
             facility: &self.reading.header.sending_facility,
         };
         let (header, digest) = (&self.reading.header, self.sent.digest);
-        Planner { resolver, header, digest, plan: MessagePlan::default(), may_defer_identity }
-            .plan(payload)
-            .await
+        let (message, plan) = (&self.reading.message, MessagePlan::default());
+        Planner { resolver, header, message, digest, plan, may_defer_identity }.plan(payload).await
     }
 
     /// What it says as FHIR resources, in the same commits.

@@ -70,6 +70,7 @@ pub(super) struct MessagePlan {
 pub(super) struct Planner<'a> {
     pub(super) resolver: PatientResolver<'a>,
     pub(super) header: &'a Header,
+    pub(super) message: &'a schema_hl7::Message,
     pub(super) digest: MessageDigest,
     pub(super) plan: MessagePlan,
     /// Whether the identity of a single patient's results may be left to the actor.
@@ -266,7 +267,8 @@ impl Planner<'_> {
         check_identifiers(&results.patient.patch.identifiers, "PID", 3)?;
         let found = self.find(&results.patient, Intent::Reference).await?;
         if !results.collections.is_empty() {
-            let assigned = assign_ids(self.resolver.gateway, &found.patient, &mut results);
+            let source = (self.resolver.gateway, self.message);
+            let assigned = assign_ids(source, &found.patient, &mut results);
             self.plan.left.extend(Box::pin(assigned).await?);
         }
         let names =

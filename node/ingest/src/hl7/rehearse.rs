@@ -70,6 +70,7 @@ async fn play(
     let planner = Planner {
         resolver,
         header,
+        message,
         digest,
         plan: MessagePlan::default(),
         may_defer_identity: false,

@@ -46,8 +46,7 @@ pub(super) async fn leave_out(
         report.observations = remaining;
         for one in removed {
             report.other_names.remove(&one.id);
-            let sequence = one.provenance.position.strip_prefix("OBX-");
-            let sequence = sequence.and_then(|number| number.parse().ok()).unwrap_or(0);
+            let sequence = super::result_context::sequence(&one);
             let reason = "a correction has removed this result from the record as misfiled";
             plan.left.push(Hl7Error::data_type(MessagePosition::segment("OBX", sequence), reason));
         }

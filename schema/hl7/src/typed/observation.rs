@@ -188,6 +188,7 @@ impl<'m> Decoder<'m> {
                 repetition: index + 1,
                 effective_at,
                 is_series: category == VITAL_SIGNS || scope.is_repeated(obx),
+                is_vital: category == VITAL_SIGNS,
                 collected_at: scope.collected_at,
                 is_time_stated,
                 is_report_corrected: scope.request.is_some_and(|obr| obr.field(25).value() == "C"),

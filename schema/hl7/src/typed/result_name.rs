@@ -51,6 +51,8 @@ pub(super) struct ResultKey<'a> {
     pub(super) effective_at: Timestamp,
     /// Whether the order reports this again and again, each time with a time of its own.
     pub(super) is_series: bool,
+    /// Whether it is a vital sign. These are not looked up.
+    pub(super) is_vital: bool,
     /// The collection time of the order (OBR-7).
     pub(super) collected_at: Option<Timestamp>,
     /// Whether `effective_at` is from OBX-14 or OBR-7.
@@ -70,6 +72,8 @@ pub struct Collection {
     pub is_report_corrected: bool,
     /// Whether the order has a filler number.
     pub has_filler_number: bool,
+    /// Whether the order reports the code and sub-id several times in this message.
+    pub is_series: bool,
     /// The name of the result, followed by its other names.
     names: Phi<Vec<String>>,
     /// The id that the first releases gave it.
@@ -91,7 +95,7 @@ impl Collection {
 pub(super) struct ResultNames {
     /// How often a name was used.
     used: BTreeMap<String, usize>,
-    /// Of the results that have an order number and are not part of a series.
+    /// Of the results that have an order number and are not vital signs.
     pub(super) collections: BTreeMap<ObservationId, Collection>,
 }
 
@@ -127,19 +131,19 @@ impl ResultNames {
         for number in &order.numbers {
             others.extend([plain(number), timed(number)]);
         }
-        if named.is_series {
-            others.retain(|other| other.ends_with(&format!("\n{at}")));
-        }
         others.retain(|other| *other != own);
         let (id, former) = (self.hashed(&own), hashed(&former));
-        let other_ids = others.iter().map(|text| id_of(text, 1)).chain([former.clone()]).collect();
-        if !named.is_series {
+        let aliases =
+            others.iter().filter(|other| !named.is_series || other.ends_with(&format!("\n{at}")));
+        let other_ids = aliases.map(|text| id_of(text, 1)).chain([former.clone()]).collect();
+        if !named.is_vital {
             others.insert(0, own);
             let collection = Collection {
                 collected_at: named.collected_at,
                 is_time_stated: named.is_time_stated,
                 is_report_corrected: named.is_report_corrected,
                 has_filler_number: number.starts_with('F'),
+                is_series: named.is_series,
                 names: Phi::new(others),
                 former,
             };

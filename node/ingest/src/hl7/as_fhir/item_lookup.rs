@@ -4,17 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::{AuditNote, Rejection};
-use actors_runtime::SubmitError;
+use actors_runtime::{SubmitError, query};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::patient::ItemChange;
 use serde_json::{Map, Value};
 
-use super::item_identity::{Candidate, Comparison, Decision, Item};
+use super::item_identity::{Candidate, Comparison, Decision, Item, is_other_collection};
 use super::{ResourceMaker, item_corrections};
 use crate::corrections::{CorrectedItems, resend_rejection};
 use crate::fhir::derived::{self, Known, derived_id};
+use crate::fhir::stored;
 use crate::{item_id, merged};
 
 /// A resource type, and an id or a name.
@@ -176,7 +177,21 @@ impl Items {
         item: &Item<'_>,
     ) -> Result<(), SubmitError> {
         let removed = item_corrections::removed(maker, self.corrected(maker).await?, item).await?;
-        removed.first().map_or(Ok(()), |(_, correction, _)| Err(resend_rejection(correction)))
+        for (record, correction, entry) in removed {
+            // A standing order continues after the report of one collection was removed.
+            let (id, version) = (&entry.key.id, Some(entry.previous_version));
+            let old =
+                query::resource(maker.snapshot, record, item.resource_type, id, version).await?;
+            let old = old.as_ref().and_then(stored::json);
+            if !old
+                .as_ref()
+                .and_then(Value::as_object)
+                .is_some_and(|old| is_other_collection(item, old))
+            {
+                return Err(resend_rejection(correction));
+            }
+        }
+        Ok(())
     }
 
     /// What corrections have changed in the records; the first call reads the records.

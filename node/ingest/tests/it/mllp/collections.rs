@@ -1,6 +1,9 @@
 //! Results of several collections under one order number stay apart, and corrections find theirs.
 
+use actors_runtime::query;
+use schema_types::clinical::{ObservationStatus, ObservationValue};
 use schema_types::measure::Measure;
+use schema_wire::journal::StoredBody;
 
 use crate::mllp::items::Feed;
 
@@ -89,4 +92,100 @@ async fn a_deletion_does_not_remove_the_result_of_another_day() {
     feed.exchange(LAB, &[&potassium(STANDING, "11200800", "4.1", "D")]).await;
     assert_eq!(stored(&feed).await.0, "4.1");
     assert_eq!(feed.world.quarantined().await.len(), 1);
+}
+
+/// An order under the filler number. `rest`: OBR-25 and OBR-26.
+fn order(test: &str, rest: &str) -> String {
+    format!("OBR|1|{FILLER}|{test}^^L|||202611190800{}{rest}", "|".repeat(18))
+}
+
+fn text(set_id: u8, kind: &str, value: &str, status: &str) -> String {
+    format!("OBX|{set_id}|{kind}|X1^Finding^L||{value}||||||{status}")
+}
+
+/// The sorted texts of the results that are not withdrawn.
+async fn texts(feed: &Feed) -> String {
+    let (runtime, patient) = (&feed.world.gateway.runtime, feed.world.gateway.patient("NORTH.1"));
+    let (snapshot, mut all) = (runtime.snapshot().await.unwrap(), Vec::new());
+    for report in feed.world.resources("NORTH.1", "DiagnosticReport").await {
+        for result in report["result"].as_array().into_iter().flatten() {
+            let (kind, id) = result["reference"].as_str().unwrap().split_once('/').unwrap();
+            let found = query::resource(&*snapshot, &patient, kind, id, None).await.unwrap();
+            if let StoredBody::Observation(one) = found.unwrap().body
+                && one.status != ObservationStatus::Withdrawn
+                && let ObservationValue::Text(text) = &one.value
+            {
+                all.push(text.expose().clone());
+            }
+        }
+    }
+    all.sort();
+    all.join(" ")
+}
+
+#[tokio::test]
+async fn results_of_other_tests_parents_and_specimens_stay_apart() {
+    let pairs = [
+        ["1", "2"].map(|isolate| (order("MIC", &format!("F|ORG^{isolate}")), "NTE|1")),
+        ["SERUM", "URINE"].map(|test| (order(test, "F"), "NTE|1")),
+        ["SPM|1|A1", "SPM|1|A2"].map(|specimen| (order("CULT", "F"), specimen)),
+    ];
+    for [first, second] in pairs {
+        let mut feed = Feed::new().await;
+        let steps = [
+            (&first, "a", "F", "a"),
+            (&second, "b", "F", "a b"),
+            (&second, "c", "C", "a c"),
+            (&first, "a", "D", "c"),
+        ];
+        for ((obr, last), value, status, expected) in steps {
+            feed.send(LAB, &[obr, &text(1, "ST", value, status), last]).await;
+            assert_eq!(texts(&feed).await, expected, "{obr} {last}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_correction_under_another_test_changes_no_value() {
+    let mut feed = Feed::new().await;
+    feed.send(LAB, &[&potassium(FILLER, "11190800", "4.1", "F")]).await;
+    let other = potassium(FILLER, "11190800", "5.2", "C").replacen("2823-3", "URINE", 1);
+    feed.exchange(LAB, &[&other]).await;
+    assert_eq!(stored(&feed).await.0, "4.1 5.2");
+    assert_eq!(feed.world.quarantined().await.len(), 1);
+}
+
+#[tokio::test]
+async fn results_without_a_sub_id_are_told_apart_by_value() {
+    let (mut feed, obr) = (Feed::new().await, order("CULT", "F"));
+    let [a, b, c] = ["a", "b", "c"].map(|value| text(1, "ST", value, "F"));
+    feed.send(LAB, &[&obr, &a, &b, &c]).await;
+    feed.send(LAB, &[&obr, &c, &text(2, "ST", "d", "C"), &a]).await;
+    assert_eq!(texts(&feed).await, "a c d");
+    feed.send(LAB, &[&obr, &text(3, "ST", "c", "D")]).await;
+    assert_eq!(texts(&feed).await, "a d");
+    feed.exchange(LAB, &[&obr, &text(1, "ST", "e", "C")]).await;
+    assert_eq!(texts(&feed).await, "a d e");
+    assert_eq!(feed.world.quarantined().await.len(), 1);
+}
+
+#[tokio::test]
+async fn a_final_result_does_not_complete_that_of_another_specimen() {
+    let mut feed = Feed::new().await;
+    let steps =
+        [("0800", "6.1", "P", "A1"), ("1400", "4.2", "F", "A2"), ("0800", "6.2", "F", "A1")];
+    for (at, value, status, specimen) in steps {
+        let result = potassium(FILLER, &format!("1119{at}"), value, status);
+        feed.send(LAB, &[&result, &format!("SPM|1|{specimen}")]).await;
+    }
+    assert_eq!(stored(&feed).await, ("4.2 6.2".to_owned(), 2));
+}
+
+#[tokio::test]
+async fn a_shorter_final_text_replaces_all_preliminary_lines() {
+    let mut feed = Feed::new().await;
+    let lines = [text(1, "TX", "a", "P"), text(2, "TX", "b", "P")];
+    feed.send(LAB, &[&order("PATH", "P"), &lines[0], &lines[1]]).await;
+    feed.send(LAB, &[&order("PATH", "F"), &text(1, "TX", "c", "F")]).await;
+    assert_eq!(texts(&feed).await, "c");
 }

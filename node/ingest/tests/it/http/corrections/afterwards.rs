@@ -1,5 +1,6 @@
 //! What senders send after a correction (PAT-15).
 
+use node_ingest::hl7::Disposition;
 use serde_json::{Value, json};
 
 use super::{
@@ -37,6 +38,16 @@ async fn move_only(node: &Node, resource_type: &str, from: &str, to: &str) -> An
 fn admission(control: &str, pid: &str, visit: &str, finding: &str) -> String {
     let pv1 = format!("PV1|1|I|W1^{visit}^1^NORTH||||||||||||||||{visit}");
     message("ADT^A01", control, &[pid, &pv1, finding])
+}
+
+#[tokio::test]
+async fn a_standing_order_continues_after_one_report_is_retracted_pat_15() {
+    let (node, item) = misfiled().await;
+    let request = json!({ "patient": "101", "items": [item], "reason": "x" });
+    node.post("/api/v1/corrections/retract", &request).await.expect(200);
+    accept(&node, &report("4", HOLM).replace("1122225000", "1121225000")).await;
+    assert_eq!(counts(&node, "101").await[..2], [1, 2]);
+    assert_ne!(send(&node, &report("5", HOLM)).await, Disposition::Accepted);
 }
 
 #[tokio::test]
