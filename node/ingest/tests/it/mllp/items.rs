@@ -332,7 +332,7 @@ async fn a_refusal_changes_nothing_and_a_replaced_order_stops() {
         let mut feed = Feed::new().await;
         feed.send(header, &["ORC|NW|5", DIGOXIN]).await;
         let before = feed.world.resources("NORTH.1", "MedicationRequest").await;
-        for refusal in ["UA", "UC", "UD", "UF", "UH", "UM", "UR", "UX", "DF"] {
+        for refusal in ["UC", "UD", "UF", "UH", "UM", "UR", "UX", "DF"] {
             feed.send(header, &[&format!("ORC|{refusal}|5"), "RXE||DIG^Digoxin^L|500||ug"]).await;
         }
         feed.send(header, &["ORC|UX|5", INSULIN]).await;
@@ -341,6 +341,9 @@ async fn a_refusal_changes_nothing_and_a_replaced_order_stops() {
         assert_eq!(feed.drugs("1").await, ["DIG stopped", "INS active"]);
         feed.send(header, &["ORC|UM|5|||IP", DIGOXIN]).await;
         assert_eq!(feed.drugs("1").await, ["DIG active", "INS active"]);
+        feed.send(header, &["ORC|DC|5", DIGOXIN, "ORC|UA|6", INSULIN]).await;
+        feed.send(header, &["ORC|UD|5", DIGOXIN]).await;
+        assert_eq!(feed.drugs("1").await, ["DIG active", "INS cancelled"]);
     }
 }
 
