@@ -58,7 +58,7 @@ pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> Name
         return NameKind::Unidentified;
     }
     let is_baby_of = |words: &[String]| {
-        let is_mark = |pair: &[String]| matches!(pair, [a, b] if matches!((&**a, &**b), ("b", "o") | ("baby", "of")));
+        let is_mark = |pair: &[String]| pair == ["b", "o"] || pair == ["baby", "of"];
         words.len() > 2 && words.windows(2).any(is_mark)
     };
     if is_baby_of(&family) || is_baby_of(&given) && given.first().is_some_and(|word| word == "b") {

@@ -51,6 +51,9 @@ impl AuditCounts {
 /// A gateway that waits so long for a patient may ask again by itself.
 const ASKED_AGAIN_MICROS: u64 = 1_000_000;
 
+/// Follows the name of a message in the commands that store its remaining resources.
+const CONTINUATION: &str = "+resources-";
+
 /// Checks it.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
@@ -79,7 +82,13 @@ pub fn check(evidence: &Evidence) -> Findings {
             }
         }
     }
-    let is_asked = |key: &&CommandKey<'_>| known.contains_key(*key) || is_directory(key.entity);
+    let is_asked = |key: &&CommandKey<'_>| {
+        let message = key.command_id.as_str().split_once(CONTINUATION).map(|(name, _)| name);
+        let is_of_message = |own: &CommandKey<'_>| {
+            own.source == key.source && Some(own.command_id.as_str()) == message
+        };
+        known.contains_key(*key) || is_directory(key.entity) || known.keys().any(is_of_message)
+    };
     for key in recorded.keys().filter(|key| !is_asked(key)) {
         let detail = format!("{} has a record and was never asked", label(*key));
         judge.violate(INVARIANT, None, detail);

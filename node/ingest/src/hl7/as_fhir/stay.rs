@@ -94,7 +94,22 @@ pub(super) fn encounter(
         number_of(mapping, (patient, id)).into_iter().filter(|_| words.identifiers.is_empty());
     add_identifiers(mapping, &mut made, words.identifiers.iter().cloned().chain(numbers));
     say(&mut made, words, is_late);
+    drop_late_start(&mut made);
     made
+}
+
+/// Messages that arrive out of order can put the discharge before an earlier version's start, which
+/// FHIR forbids (per-1). The start is then unknown; the timeline keeps both events.
+fn drop_late_start(made: &mut Map<String, Value>) {
+    let Some(Value::Object(period)) = made.get_mut("period") else { return };
+    let time = |name: &str| {
+        let text =
+            period.get(name)?.as_str().filter(|text| name == "start" || text.contains('T'))?;
+        Some(parse_date_time(text)?.at)
+    };
+    if time("start").zip(time("end")).is_some_and(|(start, end)| start > end) {
+        period.shift_remove("start");
+    }
 }
 
 /// When it began and ended; a time that is there in other digits stays as it is.

@@ -89,6 +89,10 @@ impl Intake<'_> {
         let result = self.submit_command((&patient, &whole), index, (named, &with)).await;
         let (effect, is_stored) = match result.map_err(replanned) {
             Ok(CommandEffect::Now(changes)) => (CommandEffect::Now(changes), true),
+            // A concurrent copy of the message has stored all of it.
+            Ok(CommandEffect::Before) if self.is_marked(named).await? => {
+                return Ok(CommandEffect::Before);
+            }
             // An earlier attempt stored the command, but not these resources.
             Ok(CommandEffect::Before) => (CommandEffect::Now(Changes::default()), false),
             Err(error @ SubmitError::Rejected(_)) if is_of_resources => return Err(error),
@@ -103,6 +107,10 @@ impl Intake<'_> {
         }
         self.submit_continuations(rest, index, (named, mark)).await?;
         Ok(effect)
+    }
+
+    async fn is_marked(&self, named: &CommandContext) -> Result<bool, SubmitError> {
+        Ok(self.gateway.runtime.snapshot().await?.get(&named.mark).await?.is_some())
     }
 
     /// Stores resources in as many commits as they need.
