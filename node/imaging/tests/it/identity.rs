@@ -37,9 +37,9 @@ pub(crate) async fn studies(world: &World, keys: &[(Tag, &str)]) -> Vec<Attribut
 }
 
 /// The retired record learns of a merge by a notice, shortly after the acknowledgement.
-async fn expect_no_study(world: &World, patient_id: &str) {
+async fn expect_studies(world: &World, patient_id: &str, count: usize) {
     let poll = async {
-        while !studies(world, &[(tags::PATIENT_ID, patient_id)]).await.is_empty() {
+        while studies(world, &[(tags::PATIENT_ID, patient_id)]).await.len() != count {
             tokio::task::yield_now().await;
         }
     };
@@ -70,7 +70,7 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
     world.store(file.clone()).await;
     adt(world, ("A28", 1), KNOWN).await;
     adt(world, ("A40", 2), &format!("{KNOWN}\rMRG|4711^^^NORTH^MR")).await;
-    expect_no_study(world, "4711").await;
+    expect_studies(world, "4711", 0).await;
     assert_eq!(studies(world, &[(tags::PATIENT_NAME, "Heron*")]).await.len(), 1);
     let found = studies(world, &[(tags::PATIENT_ID, "5000"), NORTH]).await;
     assert_eq!(found[0].text(tags::PATIENT_BIRTH_DATE), "19580302");
@@ -93,8 +93,8 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
         assert_eq!(previous(&header).text(tags::PATIENT_NAME), "Canary^Ada");
     }
     adt(world, ("A37", 3), &format!("{KNOWN}\rPID|2||4711^^^NORTH^MR||Canary^Ada")).await;
-    expect_no_study(world, "5000").await;
-    assert_eq!(studies(world, &[(tags::PATIENT_ID, "4711")]).await.len(), 1);
+    expect_studies(world, "4711", 1).await;
+    assert_eq!(studies(world, &[(tags::PATIENT_ID, "5000")]).await.len(), 0);
     assert_eq!(retrieved(world).await, file);
 }
 
