@@ -1,5 +1,5 @@
-//! What each instance states about its study and series. The rows of a study and of its series are
-//! derived from this, so that they never describe an instance that is hidden.
+//! The study and series attributes of each instance. The rows of a study and of its series are
+//! derived from them, so that they never describe an instance that is hidden.
 
 use actors_runtime::{Runtime, SubmitError};
 use actors_store::KeyRange;

@@ -1,4 +1,4 @@
-//! What messages said without changing the record. If two people in one record have the same
+//! Statements that did not change the record. If two people in one record have the same
 //! allergy, only the first message about it is in the journal, but both must keep it.
 
 use std::collections::BTreeSet;

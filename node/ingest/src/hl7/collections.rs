@@ -377,7 +377,7 @@ impl Lookup<'_> {
         Ok(())
     }
 
-    /// The patient's results with one of the names, up to the first position that nobody uses.
+    /// The patient's results with one of the names, up to the first unused position.
     async fn candidates(
         &self,
         collection: Option<&Collection>,

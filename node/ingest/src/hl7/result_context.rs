@@ -56,7 +56,7 @@ impl Subject {
     }
 }
 
-/// What a message states about one OBX segment.
+/// The context of one OBX segment in its message.
 #[derive(Clone, Default)]
 pub(super) struct Context {
     pub(super) subject: Arc<Subject>,

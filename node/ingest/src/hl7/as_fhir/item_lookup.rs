@@ -194,7 +194,7 @@ impl Items {
         Ok(())
     }
 
-    /// What corrections have changed in the records; the first call reads the records.
+    /// The corrected items of the records; the first call reads the records.
     pub(super) async fn corrected(
         &mut self,
         maker: &ResourceMaker<'_>,

@@ -1,4 +1,4 @@
-//! What senders send after a correction (PAT-15).
+//! Inputs that arrive after a correction (PAT-15).
 
 use node_ingest::hl7::Disposition;
 use serde_json::{Value, json};
