@@ -13,9 +13,11 @@ pub enum RecordForm {
     Third,
     /// Identity checks in commands, former names, corrections and device association periods.
     Fourth,
+    /// Audit records indexed by buckets of patients, and linked resources under patients' keys.
+    Fifth,
 }
 
 impl RecordForm {
     /// What this release writes when nobody holds it back.
-    pub const NEWEST: Self = Self::Fourth;
+    pub const NEWEST: Self = Self::Fifth;
 }

@@ -27,14 +27,17 @@ impl Feature {
     pub const RECORDS_FOUND: Self = Self(4);
     /// Patient and device records hold former names, corrections and association periods.
     pub const IDENTITY_CHECKED: Self = Self(5);
+    /// Audit records list the disclosed patients, and linked resources belong to their patients.
+    pub const DISCLOSURES_LISTED: Self = Self(6);
 
     /// What this software can do beyond the base.
-    pub const SUPPORTED: [Self; 5] = [
+    pub const SUPPORTED: [Self; 6] = [
         Self::SPLIT_AND_MERGE,
         Self::SHARDS_TAKEN_OVER,
         Self::ALERTS_HANDLED,
         Self::RECORDS_FOUND,
         Self::IDENTITY_CHECKED,
+        Self::DISCLOSURES_LISTED,
     ];
 
     /// What this software can do, as a node says it when it joins.

@@ -78,7 +78,7 @@ impl Core {
         command: &mut E::Command,
     ) -> Result<(), SubmitError> {
         match self.barrier.form() {
-            RecordForm::NEWEST => Ok(()),
+            RecordForm::Fourth | RecordForm::Fifth => Ok(()),
             form @ (RecordForm::First | RecordForm::Second | RecordForm::Third) => {
                 Ok(E::put_in_form(command, form)?)
             }
@@ -152,7 +152,7 @@ impl Core {
         let set = PatientSet::of(patients.iter().map(EntityId::key))
             .map_err(|_| SubmitError::TooLarge { bytes: patients.len() })?;
         // Earlier releases ignore the set, and do not look for index rows of buckets (UPG-1).
-        let has_buckets = self.barrier.form() >= RecordForm::Fourth;
+        let has_buckets = self.barrier.form() >= RecordForm::Fifth;
         indexed.extend(if has_buckets { disclosed::indexed_under(patients) } else { patients });
         let record = schema_wire::audit::encode_disclosure(audit, &set);
         let prepared = PreparedAudit::of_record(audit.entity.clone(), &record)?;

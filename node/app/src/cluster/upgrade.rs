@@ -30,12 +30,18 @@ pub(super) fn lagging(state: &ControlState) -> Vec<String> {
 
 /// The form of records that every node reads.
 pub(super) fn common_form(state: &ControlState) -> RecordForm {
-    let features = [Feature::ALERTS_HANDLED, Feature::RECORDS_FOUND, Feature::IDENTITY_CHECKED];
+    let features = [
+        Feature::ALERTS_HANDLED,
+        Feature::RECORDS_FOUND,
+        Feature::IDENTITY_CHECKED,
+        Feature::DISCLOSURES_LISTED,
+    ];
     match features.map(|one| state.is_active(one)) {
-        [true, true, true] => RecordForm::Fourth,
-        [true, true, false] => RecordForm::Third,
-        [true, false, _] => RecordForm::Second,
-        [false, _, _] => RecordForm::First,
+        [true, true, true, true] => RecordForm::Fifth,
+        [true, true, true, false] => RecordForm::Fourth,
+        [true, true, false, _] => RecordForm::Third,
+        [true, false, ..] => RecordForm::Second,
+        [false, ..] => RecordForm::First,
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn owner(
 ) -> Result<EntityId, SubmitError> {
     let key = key_of(resource);
     // Earlier releases cannot continue the versions of a resource at another owner (UPG-1).
-    if gateway.runtime.record_form() < RecordForm::Fourth {
+    if gateway.runtime.record_form() < RecordForm::Fifth {
         return Ok(home(gateway, &key));
     }
     let patients = patients::of(gateway, snapshot, resource).await?;

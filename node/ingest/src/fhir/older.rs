@@ -178,7 +178,7 @@ pub async fn follow_older_writers(gateway: &Gateway) {
 async fn follow_once(gateway: &Gateway) -> Result<bool, SubmitError> {
     let runtime = &gateway.runtime;
     // Before the logs are read: nothing older is written behind it.
-    let is_over = runtime.record_form() == RecordForm::NEWEST;
+    let is_over = runtime.record_form() >= RecordForm::Fourth;
     if !older_writers::are_followed(&*runtime.snapshot().await?).await? {
         return Ok(is_over);
     }

@@ -72,7 +72,7 @@ pub(crate) fn file<'a>(
     key: &'a ResourceKey,
 ) -> BoxFuture<'a, Result<(), ApiError>> {
     Box::pin(async move {
-        if gateway.runtime.record_form() >= RecordForm::Fourth {
+        if gateway.runtime.record_form() >= RecordForm::Fifth {
             file_latest(gateway, caller, key).await?;
             file_versions(gateway, key).await?;
         }

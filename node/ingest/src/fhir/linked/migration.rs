@@ -27,7 +27,7 @@ use crate::gateway::Gateway;
 /// # Errors
 /// The first failure, after all other resources have been tried.
 pub async fn file_linked_resources(site: &Gateway) -> Result<bool, ApiError> {
-    if site.runtime.record_form() < RecordForm::Fourth {
+    if site.runtime.record_form() < RecordForm::Fifth {
         return Ok(false);
     }
     let mut result = Ok(());

@@ -44,7 +44,7 @@ async fn older() -> (Node, Arc<AtomicBool>) {
     let flag = Arc::clone(&is_upgraded);
     node.gateway.runtime.hold_form_by(Box::new(move || match flag.load(Ordering::SeqCst) {
         true => RecordForm::NEWEST,
-        false => RecordForm::Third,
+        false => RecordForm::Fourth,
     }));
     (node, is_upgraded)
 }
