@@ -37,7 +37,7 @@ use axum::extract::Request;
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::{MethodRouter, get, post};
 use shell::{Shell, VisitorConnection};
 use tower::ServiceExt;
 
@@ -61,34 +61,47 @@ pub fn attach(api: Router, settings: Settings) -> Router {
         rooms: open_pages::OpenPages::default(),
         views: views::Views::default(),
     });
-    let console = Router::new()
-        .route("/", get(|| async { Redirect::to("/console/") }))
-        .route("/console", get(|| async { Redirect::to("/console/") }))
-        .route("/console/", get(routes::show))
-        .route("/console/sign-in", get(sign_in::form).post(sign_in::sign_in))
-        .route("/console/sign-in/provider", get(provider_login::start))
-        .route("/console/signed-in", get(provider_login::finish))
-        .route("/console/launch", get(apps::launch))
-        .route("/console/authorize", get(apps::ask).post(apps::decide))
-        .route("/console/apps", get(apps::list).post(apps::withdraw))
-        .route("/console/sign-out", post(sign_in::sign_out))
-        .route("/console/stay", post(sign_in::stay))
-        .route("/console/policy", post(pages::settings::policies::tried))
-        .route("/console/audit.csv", get(audit_export::audit))
-        .route("/console/image", get(pages::images::picture))
-        .route("/console/purpose", post(sign_in::choose_purpose))
-        .route("/console/emergency", post(sign_in::break_glass))
-        .route("/console/keep", post(actions::question::keep))
-        .route("/console/export", post(export::rows))
-        .route("/console/sql.csv", post(export::sql::rows))
-        .route("/console/live", get(live::stream))
-        .route("/console/assets/{name}", get(assets::serve))
-        .route("/console/do/{what}", post(actions::act))
-        .route("/console/try", post(steps::tried))
-        .route("/console/{*page}", get(routes::show))
+    let console = paths()
+        .into_iter()
+        .fold(Router::new(), |router, (path, methods)| router.route(path, methods))
         .layer(from_fn(for_browsers))
         .with_state(shell);
     Router::new().fallback(move |request: Request| lead(request, console.clone(), api.clone()))
+}
+
+/// The paths of the console.
+#[must_use]
+pub fn route_table() -> Vec<&'static str> {
+    paths().into_iter().map(|(path, _)| path).collect()
+}
+
+fn paths() -> Vec<(&'static str, MethodRouter<Arc<Shell>>)> {
+    vec![
+        ("/", get(|| async { Redirect::to("/console/") })),
+        ("/console", get(|| async { Redirect::to("/console/") })),
+        ("/console/", get(routes::show)),
+        ("/console/sign-in", get(sign_in::form).post(sign_in::sign_in)),
+        ("/console/sign-in/provider", get(provider_login::start)),
+        ("/console/signed-in", get(provider_login::finish)),
+        ("/console/launch", get(apps::launch)),
+        ("/console/authorize", get(apps::ask).post(apps::decide)),
+        ("/console/apps", get(apps::list).post(apps::withdraw)),
+        ("/console/sign-out", post(sign_in::sign_out)),
+        ("/console/stay", post(sign_in::stay)),
+        ("/console/policy", post(pages::settings::policies::tried)),
+        ("/console/audit.csv", get(audit_export::audit)),
+        ("/console/image", get(pages::images::picture)),
+        ("/console/purpose", post(sign_in::choose_purpose)),
+        ("/console/emergency", post(sign_in::break_glass)),
+        ("/console/keep", post(actions::question::keep)),
+        ("/console/export", post(export::rows)),
+        ("/console/sql.csv", post(export::sql::rows)),
+        ("/console/live", get(live::stream)),
+        ("/console/assets/{name}", get(assets::serve)),
+        ("/console/do/{what}", post(actions::act)),
+        ("/console/try", post(steps::tried)),
+        ("/console/{*page}", get(routes::show)),
+    ]
 }
 
 /// Requests of applications go straight to the interface.

@@ -30,15 +30,14 @@ mod turns;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::response::Response;
-use axum::routing::{get, post};
+use axum::routing::{delete, get, post};
 use files::OpenFiles;
 use limits::{BUDGET_UNIT_BYTES, STORED_BYTES_IN_FLIGHT_MAX};
 use looks::OpenStudies;
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Gateway;
-use node_ingest::http::{MorePaths, OwnUrl};
+use node_ingest::http::{MorePaths, OwnUrl, RouteTable, Routes};
 use schema_types::error_code::ErrorCode;
 use tokio::sync::Semaphore;
 use turns::Turns;
@@ -63,32 +62,37 @@ pub fn paths(archive: Archive) -> MorePaths {
     let turns = Turns::new(archive.gateway().offload);
     let room = Arc::new(Semaphore::new(STORED_BYTES_IN_FLIGHT_MAX / BUDGET_UNIT_BYTES));
     Arc::new(move |gateway: &Gateway, own_url: OwnUrl| {
-        routes(Web {
+        routes().with_state(Arc::new(Web {
             archive: archive.of_tenant(&gateway.tenant),
             own_url,
             looks: Arc::clone(&looks),
             files: Arc::clone(&files),
             turns: turns.clone(),
             room: Arc::clone(&room),
-        })
+        }))
     })
 }
 
-fn routes(web: Web) -> Router {
+/// The routes of DICOMweb.
+#[must_use]
+pub fn route_table() -> RouteTable {
+    routes().into_table()
+}
+
+fn routes() -> Routes<Arc<Web>> {
     const STUDY: &str = "/dicom-web/studies/{study}";
     const SERIES: &str = "/dicom-web/studies/{study}/series/{series}";
     const INSTANCE: &str = "/dicom-web/studies/{study}/series/{series}/instances/{instance}";
     let within = |place: &str, rest: &str| format!("{place}/{rest}");
-    let mut router = Router::new()
-        .route("/dicom-web/studies", get(search::studies).post(store::store))
+    let mut routes = Routes::new()
+        .route("/dicom-web/studies", get(search::studies))
+        .outcome("/dicom-web/studies", post(store::store))
         .route("/dicom-web/series", get(search::series))
         .route("/dicom-web/instances", get(search::instances))
-        .route(STUDY, get(retrieve::objects).post(store::store).delete(reject::delete))
+        .outcome(STUDY, post(store::store))
         .route(&within(STUDY, "series"), get(search::series))
         .route(&within(STUDY, "instances"), get(search::instances))
         .route(&within(SERIES, "instances"), get(search::instances))
-        .route(SERIES, get(retrieve::objects).delete(reject::delete))
-        .route(INSTANCE, get(retrieve::objects).delete(reject::delete))
         .route(&within(INSTANCE, "frames/{frames}"), get(frames::frames))
         .route(&within(INSTANCE, "frames/{frames}/rendered"), get(pictures::rendered))
         .route(&within(INSTANCE, "frames/{frames}/thumbnail"), get(pictures::thumbnail))
@@ -96,16 +100,18 @@ fn routes(web: Web) -> Router {
         .route(&within(INSTANCE, "bulkdata/{*path}"), get(frames::bulk_data))
         .route("/dicom-web/wado", get(by_uri::by_uri));
     for place in [STUDY, SERIES, INSTANCE] {
-        router = router
+        routes = routes
+            .route(place, get(retrieve::objects))
+            .outcome(place, delete(reject::delete))
             .route(&within(place, "metadata"), get(retrieve::metadata))
             .route(&within(place, "rejected"), get(reject::rejected))
-            .route(&within(place, "restore"), post(reject::restore))
+            .outcome(&within(place, "restore"), post(reject::restore))
             .route(&within(place, "thumbnail"), get(pictures::thumbnail));
     }
-    router.method_not_allowed_fallback(unknown_method).with_state(Arc::new(web))
+    routes.unknown_method(unknown_method)
 }
 
-async fn unknown_method() -> Response {
+fn unknown_method() -> Response {
     let reason = "this path does not take the method";
     ApiError::new(ErrorCode::BadRequest, reason).with_status(405).into_json()
 }

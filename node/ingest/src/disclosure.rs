@@ -1,9 +1,13 @@
-//! Disclosure of the data of several patients in one answer (AUD-1).
+//! The access check of all interfaces (ACC-1, AUD-1).
 //!
 //! A [`Permit`] can be obtained only from the access decision for a patient, and a [`Disclosed`]
-//! value only by committing the audit record that lists the permitted patients.
+//! value only by committing the audit record that lists the permitted patients. An HTTP route cannot
+//! respond with patient data without having done both: see [`Receipt`].
 
+mod checks;
+mod devices;
 mod query;
+mod receipt;
 
 use std::collections::BTreeSet;
 
@@ -12,11 +16,13 @@ use actors_patient::{Patient, State, Withheld};
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
-use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
+use schema_types::ids::EntityId;
 
 use crate::gateway::{Caller, Gateway, Origin};
 
+pub use self::devices::{VisibleDevice, device};
 pub use self::query::QueryAccess;
+pub use self::receipt::{Content, Receipt};
 
 /// The decision that the caller may see a patient, except for what is withheld.
 #[derive(Debug, Clone)]
@@ -117,6 +123,12 @@ impl Disclosure {
         }
     }
 
+    /// Notes that the answer contains audit records about this patient, which auditors read
+    /// without a decision for the patient.
+    pub(crate) fn add_audited(&mut self, patient: EntityId) {
+        self.patients.insert(patient);
+    }
+
     /// Commits the audit record with the set of patients, after which the value may be sent.
     ///
     /// # Errors
@@ -124,18 +136,20 @@ impl Disclosure {
     pub async fn release<T>(self, value: T) -> Result<Disclosed<T>, SubmitError> {
         let draft = self.draft(self.desk.clone());
         let (runtime, patients) = (&self.gateway.runtime, Vec::from_iter(self.patients));
-        let Some(view) = &self.caller.view else {
-            runtime.record_touching(draft, &patients).await?;
-            return Ok(Disclosed(value));
-        };
-        // A page that stays open records each patient once.
-        let look = view.glance(&self.desk, &self.operation).await;
-        let unseen = view.unseen(&patients);
-        if !look.is_recorded() || !unseen.is_empty() {
-            runtime.record_touching(draft, &unseen).await?;
-            view.saw(&unseen);
-            look.record();
+        match &self.caller.view {
+            None => runtime.record_touching(draft, &patients).await?,
+            // A page that stays open records each patient once.
+            Some(view) => {
+                let look = view.glance(&self.desk, &self.operation).await;
+                let unseen = view.unseen(&patients);
+                if !look.is_recorded() || !unseen.is_empty() {
+                    runtime.record_touching(draft, &unseen).await?;
+                    view.saw(&unseen);
+                    look.record();
+                }
+            }
         }
+        self.caller.note(Receipt::note_disclosed);
         Ok(Disclosed(value))
     }
 
@@ -151,16 +165,12 @@ impl Disclosure {
         for patient in &self.patients {
             self.gateway.record_look(&self.caller, self.draft(patient.clone())).await?;
         }
+        self.caller.note(Receipt::note_disclosed);
         Ok(Disclosed(value))
     }
 
     pub(crate) fn origin(&self) -> Origin {
-        Origin {
-            source: SourceId::new(self.source),
-            command_id: CommandId::new(self.gateway.fresh_id()),
-            content: MessageDigest::default(),
-            message: None,
-        }
+        self.gateway.read_origin(self.source)
     }
 
     fn draft(&self, entity: EntityId) -> AuditDraft {

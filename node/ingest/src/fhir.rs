@@ -71,14 +71,14 @@ pub(crate) mod write;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{get, post};
+use axum::routing::{get, post, put};
 use respond::{base_url, check_accept, finish};
 use searching::{get_search, get_search_all};
 
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{self, BodyError, RequestHead};
 
@@ -88,21 +88,22 @@ pub use older::{follow_older_writers, search_index_rows};
 pub(crate) use take::{RawWrite, rehearse, replay, take};
 
 /// The paths under `/fhir`.
-pub(crate) fn routes() -> Router<Arc<App>> {
-    let of_type = get(get_search).post(post_create);
-    let of_type = of_type.put(put_update).patch(patch_resource).delete(delete_resource);
-    let of_resource = get(reading::get_read).put(put_update);
-    let of_resource = of_resource.patch(patch_resource).delete(delete_resource);
-    Router::new()
-        .route("/fhir", get(get_search_all).post(post_bundle))
-        .route("/fhir/", get(get_search_all).post(post_bundle))
-        .route("/fhir/metadata", get(capability::get_metadata))
-        .route("/fhir/.well-known/smart-configuration", get(smart::get_configuration))
-        .route("/fhir/{type}", of_type)
-        .route("/fhir/{type}/{id}", of_resource)
+pub(crate) fn routes() -> Routes<Arc<App>> {
+    let changes = || put(put_update).patch(patch_resource).delete(delete_resource);
+    Routes::new()
+        .route("/fhir", get(get_search_all))
+        .outcome("/fhir", post(post_bundle))
+        .route("/fhir/", get(get_search_all))
+        .outcome("/fhir/", post(post_bundle))
+        .operational("/fhir/metadata", get(capability::get_metadata))
+        .operational("/fhir/.well-known/smart-configuration", get(smart::get_configuration))
+        .route("/fhir/{type}", get(get_search))
+        .outcome("/fhir/{type}", changes().post(post_create))
+        .route("/fhir/{type}/{id}", get(reading::get_read))
+        .outcome("/fhir/{type}/{id}", changes())
         .route("/fhir/{type}/{id}/_history/{version}", get(reading::get_version))
         .route("/fhir/Patient/$match", post(matching::post_match))
-        .route("/fhir/Encounter/{id}/$attend", post(post_create))
+        .outcome("/fhir/Encounter/{id}/$attend", post(post_create))
         .merge(searching::routes())
         .merge(history::routes())
         .merge(later::routes())

@@ -4,13 +4,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use actors_core::access::PATIENT_ROLE;
 use actors_core::found::tie;
 use actors_core::{AuditNote, Authority, Entity, Envelope, Header, Rejection};
 use actors_patient::{Patient, Withheld};
-use actors_runtime::{
-    AccessRequest, Attachments, Glance, HostedEntity, Outcome, PageView, Runtime, SubmitError, load,
-};
+use actors_runtime::{AccessRequest, PageView, Runtime, SubmitError, load};
 use node_auth::{Identity, Security};
 use node_env::{Offload, Rng};
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
@@ -18,6 +15,7 @@ use schema_types::ids::{
     CommandId, EntityId, EntityKind, MessageDigest, PrincipalId, SourceId, TenantId,
 };
 
+use crate::disclosure::Receipt;
 use crate::identity::Registry;
 use crate::limits::IngestLimits;
 
@@ -52,15 +50,22 @@ pub struct Caller {
     pub client: Option<IpAddr>,
     /// The page that they have open, for questions that belong together (AUD-1).
     pub view: Option<Arc<PageView>>,
+    /// Collects the decisions and audit records of the HTTP request (ACC-1).
+    pub receipt: Option<Arc<Receipt>>,
 }
 
 impl Caller {
     /// An unauthenticated caller.
     #[must_use]
     pub fn unproven(principal: impl Into<String>, purpose: impl Into<String>) -> Self {
-        let principal = PrincipalId::new(principal.into());
+        Self::new(PrincipalId::new(principal.into()), purpose, Authority::Unproven)
+    }
+
+    /// A caller without a connection.
+    #[must_use]
+    pub fn new(principal: PrincipalId, purpose: impl Into<String>, authority: Authority) -> Self {
         let purpose = purpose.into();
-        Self { principal, purpose, authority: Authority::Unproven, client: None, view: None }
+        Self { principal, purpose, authority, client: None, view: None, receipt: None }
     }
 
     /// What policies need to know about the caller.
@@ -73,8 +78,7 @@ impl Caller {
     /// An authenticated caller with a purpose of use.
     #[must_use]
     pub fn known(identity: &Identity, purpose: impl Into<String>) -> Self {
-        let (principal, authority) = (identity.principal.clone(), identity.authority());
-        Self { principal, purpose: purpose.into(), authority, client: None, view: None }
+        Self::new(identity.principal.clone(), purpose, identity.authority())
     }
 
     /// The same from a network address.
@@ -166,17 +170,6 @@ impl Gateway {
         [self.directory(resource_type)].into_iter().chain((0..parts).map(part)).collect()
     }
 
-    /// Whether policies allow something that no entity decides about.
-    #[must_use]
-    pub fn is_allowed(
-        &self,
-        caller: &Caller,
-        action: AuditAction,
-        (entity, operation): (&EntityId, &str),
-    ) -> bool {
-        self.runtime.is_allowed(caller.asking(), action, (entity, operation))
-    }
-
     /// What of a patient's record a caller may not see, for what is read without asking the patient
     /// for it.
     ///
@@ -192,30 +185,6 @@ impl Gateway {
         let asked = (patient, &known.state);
         let labels = self.runtime.withheld_labels::<Patient>(caller.asking(), asked);
         Ok(Withheld::of(&known.state, &labels))
-    }
-
-    /// Whether the caller is the patient of a record, or of one that is merged with it, and may
-    /// read it.
-    ///
-    /// # Errors
-    /// [`SubmitError`] when the record cannot be read.
-    pub(crate) async fn is_own_record(
-        &self,
-        caller: &Caller,
-        (patient, operation): (&EntityId, &str),
-    ) -> Result<bool, SubmitError> {
-        let Authority::Granted(grant) = &caller.authority else { return Ok(false) };
-        if patient.kind() != EntityKind::Patient || !grant.has_role(PATIENT_ROLE) {
-            return Ok(false);
-        }
-        let snapshot = self.runtime.snapshot().await?;
-        let known = Box::pin(self.runtime.known_state::<Patient>(&*snapshot, patient)).await?;
-        Ok(grant.is_patient_of(patient, &Patient::facts(patient, &known.state))
-            && self.runtime.may_read::<Patient>(
-                caller.asking(),
-                (patient, &known.state),
-                operation,
-            ))
     }
 
     /// Refuses to retire a record into another for those from whom its patient keeps it: the other
@@ -265,59 +234,6 @@ impl Gateway {
             message: origin.message,
         };
         Envelope { header, command }
-    }
-
-    /// Submits a question: audited, no dedupe, no effect.
-    ///
-    /// # Errors
-    /// [`SubmitError`].
-    pub async fn ask<E: HostedEntity>(
-        &self,
-        caller: &Caller,
-        entity: EntityId,
-        question: E::Command,
-    ) -> Result<E::Reply, SubmitError> {
-        let origin = Origin {
-            source: SourceId::new("api"),
-            command_id: CommandId::new(self.fresh_id()),
-            content: MessageDigest::default(),
-            message: None,
-        };
-        let look = match &caller.view {
-            Some(view) => Some(view.glance(&entity, std::any::type_name::<E>()).await),
-            None => None,
-        };
-        let recorded = look.as_ref().is_some_and(Glance::is_recorded);
-        let attachments = Attachments { recorded, ..Attachments::default() };
-        let envelope = self.envelope(caller, &origin, entity, question);
-        match self.runtime.submit::<E>(envelope, attachments).await? {
-            Outcome::Done { reply, .. } => {
-                look.into_iter().for_each(Glance::record);
-                Ok(reply)
-            }
-            // Questions are never remembered, so none can be a repeat.
-            Outcome::Repeated { .. } => Err(SubmitError::OutcomeUnknown),
-        }
-    }
-
-    /// Records a look that no entity judged, unless it belongs to one that is on record (AUD-1).
-    ///
-    /// # Errors
-    /// [`SubmitError`].
-    pub async fn record_look(&self, caller: &Caller, draft: AuditDraft) -> Result<(), SubmitError> {
-        let view = caller.view.as_ref().filter(|_| draft.action == AuditAction::Read);
-        let Some(view) = view else { return self.runtime.record(draft, Vec::new()).await };
-        let look = match draft.outcome {
-            AuditOutcome::Done => view.glance(&draft.entity, &draft.operation).await,
-            AuditOutcome::Repeated | AuditOutcome::Denied(_) | AuditOutcome::Rejected(_) => {
-                view.refused(&draft.entity, &draft.operation).await
-            }
-        };
-        if !look.is_recorded() {
-            self.runtime.record(draft, Vec::new()).await?;
-            look.record();
-        }
-        Ok(())
     }
 
     /// An audit record for what no entity decides (AUD-1): repeats found at the edge, refused

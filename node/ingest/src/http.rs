@@ -10,10 +10,12 @@ pub(crate) mod metrics;
 pub(crate) mod peer;
 pub mod proxies;
 pub(crate) mod request;
+mod routes;
 pub mod status;
 
 pub use crate::fhir::ImportFolder;
 pub use request::RequestHead;
+pub use routes::{RouteTable, Routes};
 pub use status::{
     DerivedCopy, Exposure, MoreMetrics, MorePaths, NodeStatus, OwnUrl, ProcessingRegister,
 };

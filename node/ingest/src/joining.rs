@@ -37,13 +37,7 @@ pub async fn run(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
 /// # Errors
 /// [`SubmitError`] when the store cannot be read or a merge fails; earlier ones hold.
 pub async fn join(gateway: &Gateway) -> Result<u64, SubmitError> {
-    let caller = Caller {
-        principal: PrincipalId::new(PRINCIPAL),
-        purpose: "HOPERAT".to_owned(),
-        authority: Authority::Internal,
-        client: None,
-        view: None,
-    };
+    let caller = Caller::new(PrincipalId::new(PRINCIPAL), "HOPERAT", Authority::Internal);
     is_complete(gateway).await?;
     let (mut joined, mut after) = (0, None);
     loop {

@@ -94,7 +94,7 @@ impl Listing<'_> {
 
     /// The organisation, the caller with his rights and purpose, and the question.
     fn bound(&self) -> Aad<[u8; 32]> {
-        let Caller { principal, purpose, authority, client: _, view: _ } = self.caller;
+        let Caller { principal, purpose, authority, .. } = self.caller;
         let mut digest = Sha256::new();
         let mut bind = |text: &[u8]| {
             digest.update(u64::try_from(text.len()).unwrap_or(u64::MAX).to_be_bytes());

@@ -26,8 +26,8 @@ use crate::error::{ApiError, is_fhir, refusal};
 use crate::fhir::respond::base_url;
 use crate::gateway::Gateway;
 use crate::http::app::App;
-use crate::http::metrics;
 use crate::http::status::{NodeStatus, OwnUrl};
+use crate::http::{RouteTable, Routes, metrics};
 
 pub use serve::serve;
 
@@ -37,28 +37,39 @@ pub fn router(gateway: Gateway, status: NodeStatus) -> Router {
     Router::new().fallback(guard::guard).with_state(Arc::new(door))
 }
 
+/// The routes of a node, without those that other crates add.
+#[must_use]
+pub fn route_table() -> RouteTable {
+    routes().merge(crate::fhir::routes()).into_table()
+}
+
+fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .operational("/health", get(health::health))
+        .operational("/ready", get(health::ready))
+        .operational("/metrics", get(metrics::metrics))
+        .merge(auth::routes())
+        .merge(smart::routes())
+        .merge(crate::api::routes())
+}
+
 /// The paths of one organisation.
 fn paths(app: Arc<App>) -> Router {
     let later = from_fn_with_state(Arc::clone(&app), crate::fhir::later::answer_later);
     let more = more_paths(&app);
-    let own = Router::new()
-        .route("/health", get(health::health))
-        .route("/ready", get(health::ready))
-        .route("/metrics", get(metrics::metrics))
-        .merge(auth::routes())
-        .merge(smart::routes())
-        .merge(crate::fhir::routes().route_layer(later))
-        .merge(crate::api::routes())
+    let own = routes()
+        .into_router()
+        .merge(crate::fhir::routes().into_router().route_layer(later))
         .fallback(unknown_path)
         .method_not_allowed_fallback(unknown_method)
         .with_state(app);
-    let all = more.into_iter().fold(own, Router::merge);
+    let all = more.into_iter().map(Routes::into_router).fold(own, Router::merge);
     // Bodies are bounded where they are read, with an answer of our own.
     all.layer(DefaultBodyLimit::disable()).layer(axum::middleware::from_fn(metrics::note_route))
 }
 
 /// The paths that other crates add.
-fn more_paths(app: &Arc<App>) -> Vec<Router> {
+fn more_paths(app: &Arc<App>) -> Vec<Routes> {
     let asked = Arc::clone(app);
     let own_url: OwnUrl = Arc::new(move |head| {
         let url = base_url(&asked, head);

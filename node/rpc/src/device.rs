@@ -2,8 +2,7 @@
 
 use std::rc::Rc;
 
-use actors_device::Device;
-use actors_device::command::{Command, Read, Reply};
+use node_ingest::disclosure::{self, VisibleDevice};
 use schema_types::ids::EntityId;
 use schema_wire::rpc_capnp::{Field, device};
 
@@ -42,14 +41,17 @@ impl device::Server for DeviceServer {
             .begin_on(&self.access, Permission::See(Field::Devices), || self.device.clone())
             .await?;
         let service = &self.connection.service;
-        let read = Command::Read(Read::State);
-        let work = service.ask::<Device>(&self.access.caller, self.device.clone(), read);
-        let reply = service.within(params.get()?.get_deadline_ms(), work).await?;
-        let Reply::State(state) = reply else { return Err(Failure::unexpected().into()) };
+        let who = (&service.gateway, &*self.access.caller);
+        let work = async { Ok(Box::pin(disclosure::device(who, "rpc", &self.device)).await?) };
+        let visible = service.within(params.get()?.get_deadline_ms(), work).await?;
+        let VisibleDevice { state, withheld_since } = visible.into_inner();
         let mut shown = results.get().init_state();
         shown.set_key(self.device.key());
         if let Some((patient, since)) = &state.association {
             shown.set_patient(patient.key());
+            shown.set_since_unix_micros(since.unix_micros());
+        }
+        if let Some(since) = withheld_since {
             shown.set_since_unix_micros(since.unix_micros());
         }
         shown.set_is_silent(state.silent_since.is_some());

@@ -1,4 +1,4 @@
-//! Invariant ids live once: the twelve in `deploy/invariants.md`, an entity's own in its README.
+//! Invariant ids live once: those of the platform in `deploy/invariants.md`, an entity's own in its README.
 //! An id that is cited must exist; one that is enforced must be cited where it is enforced and in
 //! a test. Whether the citation is true is for review.
 
@@ -8,8 +8,8 @@ use super::{Finding, table_cells};
 use crate::repository::{Line, Repository};
 
 const REGISTRY: &str = "deploy/invariants.md";
-const FAMILIES: [&str; 11] =
-    ["OWN", "ACK", "AUD", "ONCE", "ORD", "DET", "TIME", "PHI", "LIM", "LIVE", "KEY"];
+const FAMILIES: [&str; 12] =
+    ["OWN", "ACK", "ACC", "AUD", "ONCE", "ORD", "DET", "TIME", "PHI", "LIM", "LIVE", "KEY"];
 /// Family of ids and the README that defines them.
 const ENTITIES: [(&str, &str); 3] = [
     ("PAT", "actors/patient/README.md"),

@@ -10,6 +10,7 @@ use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
 use serde_json::Value;
 
+use crate::disclosure::Disclosure;
 use crate::error::ApiError;
 use crate::fhir::read::{question, refused};
 use crate::gateway::{Caller, Gateway, Origin};
@@ -95,6 +96,17 @@ pub(crate) async fn admit(
 ) -> Result<(), ApiError> {
     check_purpose(app, asked, entity.clone(), operation).await?;
     audit(app, asked, entity, operation).await
+}
+
+/// Checks the purpose and the desk of a list, and begins its disclosure.
+pub(crate) async fn begin_list(
+    app: &App,
+    asked: &RequestHead,
+    desk: EntityId,
+    operation: &str,
+) -> Result<Disclosure, ApiError> {
+    check_purpose(app, asked, desk.clone(), operation).await?;
+    Ok(Disclosure::new(&app.gateway, &asked.caller, (desk, operation)))
 }
 
 /// The body of a write with the origin that it gives to its command.

@@ -18,7 +18,7 @@ use schema_types::phi::Phi;
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 use serde_json::Value;
 
-use super::access::{WriteBody, check_purpose, command, next_page, open_page, posted, unexpected};
+use super::access::{WriteBody, begin_list, command, next_page, open_page, posted, unexpected};
 use super::lookup;
 use super::shown::alert as shown_alert;
 use crate::error::ApiError;
@@ -39,7 +39,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<AlertList> {
     let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
     let after = open_page(app, asked).await?.map(Bytes::from);
     let gateway = &app.gateway;
-    check_purpose(app, asked, gateway.facility("alerts"), "alerts").await?;
+    let disclosure = begin_list(app, asked, gateway.facility("alerts"), "alerts").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let page = query::with_open_alerts(&*snapshot, &gateway.tenant, after, limit).await?;
     drop(snapshot);
@@ -48,6 +48,9 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<AlertList> {
         // Each patient records the look at its alerts.
         let open = open_alerts(gateway, &asked.caller, patient).await?;
         alerts.extend(open.iter().map(|one| shown_alert(patient, one)));
+    }
+    if page.entities.is_empty() {
+        disclosure.release(()).await?.into_inner();
     }
     let next = next_page(app, asked, page.next).await?;
     Ok(AlertList { alerts, next })

@@ -14,7 +14,7 @@ use schema_types::time::Timestamp;
 use schema_x12::{Unpaid, unpaid};
 use serde_json::Value;
 
-use super::access::{check_purpose, page_of};
+use super::access::{begin_list, page_of};
 use super::shown::number;
 use crate::error::ApiError;
 use crate::fhir::respond::base_url;
@@ -45,13 +45,13 @@ async fn list(app: &Arc<App>, asked: &RequestHead) -> ApiResult<UnpaidList> {
     let wanted = Wanted::of(asked)?;
     let now = app.gateway.runtime.now();
     let first = time_parameter(asked, "from")?.map_or_else(|| a_year_before(now), day);
-    let desk = app.gateway.facility("patients");
-    check_purpose(app, asked, desk.clone(), "list-unpaid").await?;
+    let disclosure =
+        begin_list(app, asked, app.gateway.facility("patients"), "list-unpaid").await?;
     let base_url = base_url(app, asked);
     let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
     let (claims, open) = Box::pin(open_amounts(&searcher, first)).await?;
     // The sums tell of many, whoever is in the list.
-    super::access::audit(app, asked, desk, "list-unpaid").await?;
+    disclosure.release(()).await?.into_inner();
     let amounts = open.iter().filter_map(|one| OpenAmount::of(one, &claims, day(now)));
     let amounts: Vec<OpenAmount<'_>> = amounts.filter(|one| wanted.has(one)).collect();
     let by_insurer = largest_first(sums(&amounts, |one| one.open.insurer.clone()));

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use actors_patient::Patient;
 use actors_patient::corrections::operation;
-use actors_patient::{Patient, Withheld};
 use actors_runtime::load;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -23,13 +23,14 @@ use schema_types::patient::{
 use serde::de::DeserializeOwned;
 
 use super::access::{
-    WriteBody, admit, audit, audit_refusal, check_purpose, next_page, open_page, page_of, posted,
+    WriteBody, audit_refusal, begin_list, check_purpose, next_page, open_page, page_of, posted,
 };
 use super::lookup;
 use crate::corrections::{
     Applied, Operation, REASON_CHARACTERS_MAX, Request, Selection, correct, index, parse_reference,
     reference,
 };
+use crate::disclosure::{Disclosure, Permit};
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish, finish_write};
 use crate::http::app::App;
@@ -212,20 +213,15 @@ pub(super) fn person_summary(person: &Demographics) -> PersonSummary {
     }
 }
 
-/// A record with the parts that are withheld from the caller; `None` if they may not read it.
+/// A record with the decision about it; `None` if the caller may not read it.
 pub(super) async fn readable(
     app: &App,
-    asked: &RequestHead,
+    disclosure: &Disclosure,
     patient: &EntityId,
-) -> Result<Option<(PatientState, Withheld)>, ApiError> {
-    let (runtime, asking) = (&app.gateway.runtime, asked.caller.asking());
-    let state = load::load::<Patient>(&*runtime.snapshot().await?, patient).await?.state;
-    if !runtime.may_read::<Patient>(asking, (patient, &state), "show") {
-        return Ok(None);
-    }
-    let labels = runtime.withheld_labels::<Patient>(asking, (patient, &state));
-    let withheld = Withheld::of(&state, &labels);
-    Ok(Some((state, withheld)))
+) -> Result<Option<(PatientState, Permit)>, ApiError> {
+    let state =
+        load::load::<Patient>(&*app.gateway.runtime.snapshot().await?, patient).await?.state;
+    Ok(disclosure.check_state(patient, &state).map(|permit| (state, permit)))
 }
 
 /// The record of a name, for a listing of that record alone. The read access is audited.
@@ -233,14 +229,15 @@ pub(super) async fn named_record(
     app: &App,
     asked: &RequestHead,
     (name, operation): (&str, &str),
-) -> Result<(EntityId, (PatientState, Withheld)), ApiError> {
+) -> Result<(PatientState, Permit), ApiError> {
     let patient = lookup::patient(app, asked, name, operation).await?;
-    let Some(record) = readable(app, asked, &patient).await? else {
+    let mut disclosure = Disclosure::new(&app.gateway, &asked.caller, (patient.clone(), operation));
+    let Some(record) = readable(app, &disclosure, &patient).await? else {
         let error = ApiError::new(ErrorCode::PatientUnknown, "there is no such patient");
         return Err(audit_refusal(app, asked, (patient, operation), error).await);
     };
-    audit(app, asked, patient.clone(), operation).await?;
-    Ok((patient, record))
+    disclosure.add(&record.1);
+    Ok(disclosure.release_to_trail(record).await?.into_inner())
 }
 
 /// `GET /api/v1/corrections?patient=&limit=&after=`.
@@ -251,32 +248,30 @@ pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) ->
 async fn list(app: &App, asked: &RequestHead) -> ApiResult<CorrectionList> {
     asked.only(&["patient", "after", "limit"])?;
     if let Some(name) = asked.parameter("patient") {
-        let (patient, record) = named_record(app, asked, (name, LIST)).await?;
+        let record = named_record(app, asked, (name, LIST)).await?;
         let made = record.0.corrections.iter().filter(|one| one.kind != CorrectionKind::Revert);
-        let all = made.rev().map(|one| to_api(&patient, &record, one)).collect();
+        let all = made.rev().map(|one| to_api(&record, one)).collect();
         let name = |one: &api::Correction| one.id.clone();
         let (corrections, next) = page_of(app, asked, all, name).await?;
         return Ok(CorrectionList { corrections, next });
     }
     let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
     let after = open_page(app, asked).await?.map(Bytes::from);
-    admit(app, asked, app.gateway.facility("patients"), LIST).await?;
+    let mut disclosure = begin_list(app, asked, app.gateway.facility("patients"), LIST).await?;
     let (found, next) = index::page(&app.gateway, after, limit).await?;
     let mut corrections = Vec::new();
     for (id, patient) in found {
-        let Some(record) = readable(app, asked, &patient).await? else { continue };
+        let Some(record) = readable(app, &disclosure, &patient).await? else { continue };
         let Some(one) = record.0.corrections.iter().find(|one| one.id == id) else { continue };
-        corrections.push(to_api(&patient, &record, one));
-        audit(app, asked, patient, LIST).await?;
+        corrections.push(to_api(&record, one));
+        disclosure.add(&record.1);
     }
+    let corrections = disclosure.release(corrections).await?.into_inner();
     Ok(CorrectionList { corrections, next: next_page(app, asked, next).await? })
 }
 
-fn to_api(
-    patient: &EntityId,
-    (state, withheld): &(PatientState, Withheld),
-    correction: &Correction,
-) -> api::Correction {
+fn to_api((state, permit): &(PatientState, Permit), correction: &Correction) -> api::Correction {
+    let (patient, withheld) = (permit.patient(), permit.withheld());
     let attribution = |one: &Correction| Attribution {
         by: one.by.as_str().to_owned(),
         at: instant(one.at),

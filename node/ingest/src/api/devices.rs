@@ -23,6 +23,7 @@ use super::access::{WriteBody, check_purpose, command, posted, unexpected};
 use super::lookup;
 use crate::arrivals::{self, Arrival};
 use crate::device_feed::{COLUMNS, DrawnPart, check_patients, curves, draw, observations};
+use crate::disclosure::{self, VisibleDevice};
 use crate::error::ApiError;
 use crate::fhir::read::accessed;
 use crate::fhir::refuse::{self, RequestTarget};
@@ -50,10 +51,13 @@ async fn show(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::Device
     asked.only(&[])?;
     let device = app.gateway.device(id);
     check_purpose(app, asked, device.clone(), "device-state").await?;
-    let read = Command::Read(Read::State);
-    let reply = app.gateway.ask::<Device>(&asked.caller, device.clone(), read).await?;
-    let Reply::State(state) = reply else { return unexpected() };
-    Ok(shown_state(&device, &state))
+    let visible = disclosure::device((&app.gateway, &asked.caller), "api", &device).await?;
+    let VisibleDevice { state, withheld_since } = visible.into_inner();
+    let mut shown = shown_state(&device, &state);
+    if let Some(since) = withheld_since {
+        shown.association = Some(Association { patient: String::new(), since: instant(since) });
+    }
+    Ok(shown)
 }
 
 fn shown_state(device: &EntityId, state: &DeviceState) -> api::Device {

@@ -3,7 +3,6 @@
 //!
 //! The list tells how far two records agree, and nothing of what is in them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actors_matching::Verdict;
@@ -13,18 +12,18 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::future::try_join_all;
 use schema_api::duplicate::{
     Duplicate, DuplicateList, FieldAgreement, Otherwise, Thresholds, ToldApart,
 };
 use schema_api::patient::Merged;
 use schema_types::ids::EntityId;
 
-use super::access::{admit, audit, command, next_page, open_page, posted};
+use super::access::{audit, begin_list, command, next_page, open_page, posted};
 use super::lookup;
 use super::patients::join_posted;
 use crate::duplicates::{self, DuplicateFinder, PossibleDuplicate};
 use crate::error::ApiError;
+use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::http::answer::{ApiResult, finish, finish_write};
 use crate::http::app::App;
 use crate::http::request::RequestHead;
@@ -47,17 +46,24 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<DuplicateList> {
         Some("same") => Verdict::Same,
         Some(_) => return Err(ApiError::bad_request("verdict is same or review")),
     };
-    admit(app, asked, app.gateway.facility("patients"), OPERATION).await?;
+    let mut disclosure =
+        begin_list(app, asked, app.gateway.facility("patients"), OPERATION).await?;
     let is_complete = duplicates::is_complete(&app.gateway).await?;
     let thresholds = app.gateway.limits.matching;
     let mut finder = DuplicateFinder::new(&app.gateway, &asked.caller, thresholds).await?;
     let (pairs, next) = finder.page(after, limit, least).await?;
-    let shown: BTreeSet<&EntityId> =
-        pairs.iter().flat_map(|(patient, other)| [patient, &other.patient]).collect();
-    try_join_all(shown.into_iter().map(|patient| audit(app, asked, patient.clone(), OPERATION)))
-        .await?;
+    let snapshot = RenewedSnapshot::begin(&app.gateway.runtime).await?;
+    let mut visible = Vec::new();
+    for found in &pairs {
+        let one = disclosure.check(&snapshot, &found.0).await?;
+        if let Some((one, other)) = one.zip(disclosure.check(&snapshot, &found.1.patient).await?) {
+            disclosure.add(&one);
+            disclosure.add(&other);
+            visible.push(pair(found));
+        }
+    }
     Ok(DuplicateList {
-        duplicates: pairs.iter().map(pair).collect(),
+        duplicates: disclosure.release(visible).await?.into_inner(),
         thresholds: Thresholds { same: bits(thresholds.same), review: bits(thresholds.review) },
         next: next_page(app, asked, next).await?,
         complete: is_complete,

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use actors_patient::Withheld;
 use actors_runtime::query;
 use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use schema_api::correction::{Overlay, OverlayList, OverlayPerson, SourceMessage};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{EntityId, EntityKind};
+use schema_types::ids::EntityKind;
 
-use super::access::{admit, audit, next_page, open_page};
+use super::access::{begin_list, next_page, open_page};
 use super::corrections::{named_record, person_summary, readable};
 use crate::corrections::MESSAGES_MAX;
 use crate::corrections::overlays::{Message, people};
+use crate::disclosure::Permit;
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
@@ -36,31 +36,33 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<OverlayList> {
     let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
     let after = open_page(app, asked).await?.map(Bytes::from);
     if let Some(name) = asked.parameter("patient") {
-        let (patient, (_, withheld)) = named_record(app, asked, (name, OPERATION)).await?;
-        let found = overlay(app, (&patient, &withheld), MESSAGES_MAX).await?;
+        let (_, permit) = named_record(app, asked, (name, OPERATION)).await?;
+        let found = overlay(app, &permit, MESSAGES_MAX).await?;
         return Ok(OverlayList { overlays: found.into_iter().collect(), next: None });
     }
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("patients"), OPERATION).await?;
+    let mut disclosure = begin_list(app, asked, gateway.facility("patients"), OPERATION).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let page = query::known(&*snapshot, &gateway.tenant, EntityKind::Patient, after, limit).await?;
     drop(snapshot);
     let mut overlays = Vec::new();
     for patient in page.entities {
-        let Some((_, withheld)) = readable(app, asked, &patient).await? else { continue };
-        if let Some(found) = overlay(app, (&patient, &withheld), LISTED_MESSAGES_MAX).await? {
-            audit(app, asked, patient, OPERATION).await?;
+        let Some((_, permit)) = readable(app, &disclosure, &patient).await? else { continue };
+        if let Some(found) = overlay(app, &permit, LISTED_MESSAGES_MAX).await? {
+            disclosure.add(&permit);
             overlays.push(found);
         }
     }
+    let overlays = disclosure.release(overlays).await?.into_inner();
     Ok(OverlayList { overlays, next: next_page(app, asked, page.next).await? })
 }
 
 async fn overlay(
     app: &App,
-    (patient, withheld): (&EntityId, &Withheld),
+    permit: &Permit,
     messages_max: usize,
 ) -> Result<Option<Overlay>, ApiError> {
+    let (patient, withheld) = (permit.patient(), permit.withheld());
     if withheld.needless().is_some() {
         let reason = "overlays are not listed for this purpose of use";
         return Err(ApiError::new(ErrorCode::PurposeRefused, reason));

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use node_query::{OutputColumn, QueryAnswer, QueryCaller, QueryError, QueryLimits};
+use node_query::{OutputColumn, QueryAnswer, QueryError};
 use schema_api::query::{self as api, Column};
-use schema_types::ids::{CommandId, EntityKind, SourceId};
+use schema_types::ids::EntityKind;
 use schema_types::live::{self, ColumnType, columns};
 use schema_types::time::MICROS_PER_SECOND;
 use serde_json::{Map, Value};
@@ -60,19 +60,7 @@ pub(super) async fn run(
     asked: &RequestHead,
     text: &str,
 ) -> Result<QueryAnswer, ApiError> {
-    let gateway = &app.gateway;
-    let asker = QueryCaller {
-        principal: asked.caller.principal.clone(),
-        purpose: asked.caller.purpose.clone(),
-        source: SourceId::new("api"),
-        command_id: CommandId::new(gateway.fresh_id()),
-        authority: asked.caller.authority.clone(),
-        client: asked.caller.client,
-        view: asked.caller.view.clone(),
-    };
-    let (runtime, tenant) = (&gateway.runtime, &gateway.tenant);
-    let answer = node_query::ask(runtime, tenant, text, &asker, QueryLimits::default());
-    answer.await.map_err(refusal)
+    app.gateway.live_query(&asked.caller, text).await.map_err(refusal)
 }
 
 /// `GET /api/v1/query/columns`: no data, and so no record.

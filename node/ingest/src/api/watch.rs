@@ -13,7 +13,7 @@ use schema_api::view::Score;
 use schema_types::error_code::ErrorCode;
 use serde::Serialize;
 
-use super::access::{admit, listing};
+use super::access::{begin_list, listing};
 use super::shown::{alert, score};
 use crate::error::ApiError;
 use crate::feed::{self, FeedEvent, FeedPosition, Watch};
@@ -39,7 +39,9 @@ async fn watch(app: &Arc<App>, asked: &RequestHead) -> Result<Response, ApiError
     };
     let place = Arc::clone(&app.watchers).try_acquire_owned();
     let place = place.map_err(|_| ApiError::overloaded("watchers", RETRY_AFTER_MS))?;
-    admit(app, asked, app.gateway.facility("alerts"), "watch-alerts").await?;
+    // The stream begins empty; each patient decides and records its own events.
+    let disclosure = begin_list(app, asked, app.gateway.facility("alerts"), "watch-alerts").await?;
+    disclosure.release(()).await?.into_inner();
     let living = asked.identity.clone().zip(app.gateway.security.clone());
     let after = came_back(app, asked).await?;
     let wanted = Watch { caller: asked.caller.clone(), scores, after };

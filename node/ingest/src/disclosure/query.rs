@@ -15,9 +15,6 @@ use schema_types::privacy::{ConsentDecision, Provision};
 use super::Permit;
 use crate::gateway::{Caller, Gateway};
 
-/// The operation that policies see.
-const OPERATION: &str = "sql";
-
 /// Decides which patients a query may read.
 pub struct QueryAccess {
     gateway: Gateway,
@@ -26,6 +23,8 @@ pub struct QueryAccess {
     desk: Option<EntityId>,
     /// Stands for any patient: policies distinguish patients only by their facts.
     anyone: EntityId,
+    /// The operation that policies see.
+    operation: &'static str,
 }
 
 impl QueryAccess {
@@ -37,16 +36,24 @@ impl QueryAccess {
         desk: EntityId,
         facility_sets: &[&[String]],
     ) -> Self {
+        Self::for_operation((gateway, caller), (desk, "sql"), facility_sets)
+    }
+
+    pub(super) fn for_operation(
+        (gateway, caller): (&Gateway, &Caller),
+        (desk, operation): (EntityId, &'static str),
+        facility_sets: &[&[String]],
+    ) -> Self {
         let anyone = gateway.patient("*");
         let may_read = |facilities: &&[String]| {
             let consent = Provision { stance: ConsentDecision::Permit, ..Provision::default() };
             let (facilities, consents) = (facilities.to_vec(), vec![consent]);
             let facts = Facts { facilities, consents, ..Facts::default() };
-            gateway.runtime.may_read_by_facts(caller.asking(), (&anyone, facts), OPERATION)
+            gateway.runtime.may_read_by_facts(caller.asking(), (&anyone, facts), operation)
         };
         let reads_patients = [own_facilities(caller)].iter().chain(facility_sets).any(may_read);
         let desk = (!reads_patients).then_some(desk);
-        Self { gateway: gateway.clone(), caller: caller.clone(), desk, anyone }
+        Self { gateway: gateway.clone(), caller: caller.clone(), desk, anyone, operation }
     }
 
     fn decide(&self, patient: &EntityId, facts: Facts) -> bool {
@@ -58,7 +65,7 @@ impl QueryAccess {
             return false;
         }
         let judged = (self.desk.as_ref().unwrap_or(patient), facts);
-        self.gateway.runtime.may_read_by_facts(request, judged, OPERATION)
+        self.gateway.runtime.may_read_by_facts(request, judged, self.operation)
     }
 
     /// Whether patients of these facilities may be read if they have no consents and labels.

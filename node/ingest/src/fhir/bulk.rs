@@ -26,7 +26,6 @@ mod work;
 use std::sync::Arc;
 
 use ask::{ExportRequest, ExportScope, pairs_of};
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, header};
@@ -47,18 +46,19 @@ use super::read::{accessed, check_purpose, read};
 use super::respond::{HttpResult, base_url, check_accept, finish};
 use super::scopes::Scopes;
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 use crate::json::time;
 
 /// The paths of exports.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/fhir/$export", get(start_system).post(start_system))
-        .route("/fhir/Patient/$export", get(start_patients).post(start_patients))
-        .route("/fhir/Group/{id}/$export", get(start_group).post(start_group))
-        .route("/fhir/$export-status/{id}", get(get_status).delete(cancel))
-        .route("/fhir/$export-file/{id}/{file}", get(get_file))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .outcome("/fhir/$export", get(start_system).post(start_system))
+        .outcome("/fhir/Patient/$export", get(start_patients).post(start_patients))
+        .outcome("/fhir/Group/{id}/$export", get(start_group).post(start_group))
+        .outcome("/fhir/$export-status/{id}", get(get_status).delete(cancel))
+        .restricted("/fhir/$export-file/{id}/{file}", get(get_file))
 }
 
 async fn start_system(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {

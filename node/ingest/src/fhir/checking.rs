@@ -6,7 +6,6 @@ mod known;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
@@ -27,14 +26,15 @@ use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
 use super::search::Searcher;
 use super::terminology::consult;
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
 /// The paths of the operation.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/fhir/{type}/$validate", post(check_type))
-        .route("/fhir/{type}/{id}/$validate", get(check_one).post(check_one))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .outcome("/fhir/{type}/$validate", post(check_type))
+        .outcome("/fhir/{type}/{id}/$validate", get(check_one).post(check_one))
 }
 
 async fn check_type(

@@ -4,7 +4,6 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::get;
@@ -19,6 +18,7 @@ use super::read::read;
 use super::respond::{FHIR_JSON, HttpResult, base_url, check_accept, finish, json_response};
 use super::take::{RawWrite, take};
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 use crate::json::time;
@@ -29,9 +29,9 @@ const ENTRIES_MAX: usize = 2_000;
 const STEPS: usize = 3;
 
 /// The path of the operation.
-pub(super) fn routes() -> Router<Arc<App>> {
+pub(super) fn routes() -> Routes<Arc<App>> {
     let both = get(get_document).post(get_document);
-    Router::new()
+    Routes::new()
         .route("/fhir/Composition/$document", get(get_named).post(get_named))
         .route("/fhir/Composition/{id}/$document", both)
 }

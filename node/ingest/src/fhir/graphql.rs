@@ -15,7 +15,6 @@ mod shape;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, StatusCode, header};
@@ -26,10 +25,11 @@ use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use super::path::key;
-use super::read::read;
+use super::read::{disclose_nobody, read};
 use super::respond::base_url;
 use super::search::Searcher;
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
@@ -37,8 +37,8 @@ use crate::http::request::{RequestHead, receive_small};
 const QUESTION_BYTES_MAX: usize = 64 * 1024;
 
 /// The paths of questions.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .route("/fhir/$graphql", get(ask_system).post(ask_system))
         .route("/fhir/{type}/{id}/$graphql", get(ask_resource).post(ask_resource))
 }
@@ -113,5 +113,10 @@ async fn answer(
         None => None,
     };
     let selection = select::Selecting::new(&question, &searcher);
-    selection.answer(focus.as_ref()).await
+    let answer = selection.answer(focus.as_ref()).await?;
+    if focus.is_none() && !selection.has_looked() {
+        let desk = (app.gateway.directory("Bundle"), "fhir-graphql");
+        disclose_nobody(&app.gateway, &asked.caller, desk).await?;
+    }
+    Ok(answer)
 }

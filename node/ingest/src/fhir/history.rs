@@ -7,7 +7,6 @@ mod timeline;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::get;
@@ -22,13 +21,14 @@ use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
 use super::scopes::{READ, SEARCH, Scopes};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 use crate::pages::Listing;
 
 /// The paths of histories.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .route("/fhir/_history", get(get_all))
         .route("/fhir/{type}/_history", get(get_type))
         .route("/fhir/{type}/{id}/_history", get(get_resource))

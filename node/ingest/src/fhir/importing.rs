@@ -18,7 +18,6 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::{Body, BodyDataStream};
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, header};
@@ -40,6 +39,7 @@ use super::jobs::{Jobs, KEPT_MAX, accepted, own};
 use super::read::check_purpose_and;
 use super::respond::{HttpResult, base_url, check_accept, finish, only_format};
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::limits::BODY_PAUSE_MS_MAX;
 use crate::http::request::{RequestHead, receive_small};
@@ -62,10 +62,10 @@ const DISCARD_DURATION_MAX: Duration = Duration::from_secs(2);
 const LINES: [&str; 3] = ["application/fhir+ndjson", "application/ndjson", "application/x-ndjson"];
 
 /// The paths of imports.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/fhir/$import", post(post_import))
-        .route("/fhir/$import-status/{id}", get(get_status).delete(cancel))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .outcome("/fhir/$import", post(post_import))
+        .outcome("/fhir/$import-status/{id}", get(get_status).delete(cancel))
 }
 
 async fn post_import(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {

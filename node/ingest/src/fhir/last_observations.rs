@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
@@ -20,6 +19,7 @@ use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
 use super::search::Searcher;
 use super::whole_search::all;
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
@@ -27,8 +27,8 @@ use crate::http::request::{RequestHead, receive_small};
 const LOOKED_AT_MAX: usize = 20_000;
 
 /// The path of the operation.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/fhir/Observation/$lastn", get(get_last).post(get_last))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new().route("/fhir/Observation/$lastn", get(get_last).post(get_last))
 }
 
 async fn get_last(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {

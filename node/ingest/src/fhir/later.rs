@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actors_core::Authority;
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -24,6 +23,7 @@ use super::respond::{HttpResult, base_url, finish, json_response};
 use crate::erasure::answers::has_erased;
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::limits::{LATER_ANSWERS_MAX, LATER_BYTES_MAX, LATER_SECONDS_MAX, RETRY_AFTER_MS};
 use crate::http::request::{BodyError, RequestHead, receive};
@@ -34,8 +34,8 @@ const FOLDER: &str = "_later";
 const OWN_WAY: [&str; 2] = ["$export", "$import"];
 
 /// The places where answers are fetched.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/fhir/_later/{id}", get(get_answer).delete(forget))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new().outcome("/fhir/_later/{id}", get(get_answer).delete(forget))
 }
 
 /// Requests in work or answered, by the name of their place.

@@ -16,7 +16,7 @@ use schema_types::ids::{MessageDigest, SourceId};
 use serde_json::{Value, json};
 
 use super::body::posted;
-use super::read::{accessed, check_purpose};
+use super::read::{check_purpose, disclose_nobody};
 use super::respond::{self, HttpResult, base_url, check_accept, finish};
 use super::search::{Searcher, show_person};
 use crate::duplicates::{DuplicateFinder, is_complete};
@@ -78,7 +78,7 @@ async fn find(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
     let base_url = base_url(app, asked);
     let searcher = Searcher::new(gateway, caller, &base_url);
     // Also when nobody is found (AUD-1).
-    accessed(gateway, caller, place).await?;
+    disclose_nobody(gateway, caller, place).await?;
     let mut entries = Vec::new();
     for (patient, comparison) in found.into_iter().take(wanted.count) {
         match show_person(&searcher, patient.key()).await {

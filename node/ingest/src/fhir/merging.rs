@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
@@ -23,14 +22,15 @@ use crate::api::access::posted;
 use crate::api::join_posted;
 use crate::error::ApiError;
 use crate::gateway::Gateway;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 
 /// The paths of the operations.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/fhir/Patient/$merge", post(post_merge))
-        .route("/fhir/Patient/$unmerge", post(post_unmerge))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .outcome("/fhir/Patient/$merge", post(post_merge))
+        .outcome("/fhir/Patient/$unmerge", post(post_unmerge))
 }
 
 async fn post_merge(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use serde_json::{Value, json};
 
 use super::{
     bulk, checking, document, graphql, importing, last_observations, merging, record_pages,
 };
+use crate::http::Routes;
 use crate::http::app::App;
 
 /// Operations on the whole server, with their definitions.
@@ -36,8 +36,8 @@ const OF_TYPES: [(&str, &str, &str); 10] = [
 ];
 
 /// The paths of all of them.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .merge(bulk::routes())
         .merge(checking::routes())
         .merge(document::routes())

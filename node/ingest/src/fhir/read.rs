@@ -4,7 +4,7 @@
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
-use actors_runtime::{Attachments, Outcome, SubmitError, blob, entity_ref, query};
+use actors_runtime::{SubmitError, blob, entity_ref, query};
 use actors_store::{RangeQuery, Snapshot, keys};
 use schema_fhir::render::{ResourceVersion, render_patient};
 use schema_types::audit::{AuditAction, AuditOutcome};
@@ -24,6 +24,7 @@ use super::scopes::{READ, Scopes};
 use super::search::audit_log;
 use super::store::unexpected;
 use super::{stored, versions};
+use crate::disclosure::{Disclosed, Disclosure};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway, Origin};
 use crate::identity::{Authorities, NameMatch, SEVERAL, patient_named};
@@ -76,6 +77,16 @@ pub(crate) async fn accessed(
     let what = (AuditAction::Read, operation, AuditOutcome::Done);
     let draft = gateway.draft(caller, &question(gateway), entity, what);
     gateway.record_look(caller, draft).await
+}
+
+/// Records an answer that contains no patient's data, such as a search without matches (AUD-1).
+pub(crate) async fn disclose_nobody(
+    gateway: &Gateway,
+    caller: &Caller,
+    desk: (EntityId, &str),
+) -> Result<(), SubmitError> {
+    let disclosure = Disclosure::new(gateway, caller, desk).via("fhir");
+    Box::pin(disclosure.release(())).await.map(Disclosed::into_inner)
 }
 
 /// Refuses a caller without an accepted purpose; the refusal is audited at `entity`.
@@ -289,13 +300,11 @@ async fn read_person(
     version: Option<u64>,
 ) -> Result<FoundResource, ApiError> {
     use actors_patient::command::{Command, Read, Reply};
-    let origin = question(gateway);
-    let entity = gateway.patient(&key.id);
-    let envelope = gateway.envelope(caller, &origin, entity, Command::Read(Read::State));
-    let submitted = gateway.runtime.submit::<Patient>(envelope, Attachments::default());
-    let (state, sequence) = match submitted.await? {
-        Outcome::Done { reply: Reply::State(state), sequence } => (state, sequence),
-        Outcome::Done { .. } | Outcome::Repeated { .. } => unexpected()?,
+    let (entity, read) = (gateway.patient(&key.id), Command::Read(Read::State));
+    let (Reply::State(state), sequence) =
+        gateway.ask_via::<Patient>((caller, "fhir"), entity, read).await?
+    else {
+        return Ok(unexpected()?);
     };
     if state.registration == Registration::Unknown {
         return Err(ApiError::new(ErrorCode::PatientUnknown, "there is no such patient"));

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actors_runtime::query::{ResourcePlace, ResourcesThen};
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::get;
@@ -25,7 +24,7 @@ use super::document::references;
 use super::everything::entry;
 use super::found::main_date;
 use super::path::{key, known_type};
-use super::read::read;
+use super::read::{check_purpose, disclose_nobody, read};
 use super::respond::{HttpResult, base_url, check_accept, finish, json_response};
 use super::scopes::{READ, SEARCH, Scopes};
 use super::search::{Scope, Searcher, ask_patient, search, search_in};
@@ -33,6 +32,7 @@ use super::whole_search::matches;
 use super::{stored, whom};
 use crate::error::ApiError;
 use crate::hl7::complete_stays;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::limits::EVERYTHING_RESOURCES_MAX;
 use crate::http::request::RequestHead;
@@ -46,8 +46,8 @@ const SUPPORTING: [&str; 6] =
     ["Location", "Medication", "Organization", "Practitioner", "PractitionerRole", "Substance"];
 
 /// The paths of the operations.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .route("/fhir/Patient/$everything", get(get_all).post(get_all))
         .route("/fhir/Patient/{id}/$everything", get(get_patient).post(get_patient))
         .route("/fhir/Encounter/{id}/$everything", get(get_encounter).post(get_encounter))
@@ -304,6 +304,11 @@ async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> H
         Some(next) => Some(listing.text(&next.to_bytes()).await?),
         None => None,
     };
+    if page.shown.is_empty() && searcher.asked_nobody() {
+        let desk = (gateway.directory("Patient"), "fhir-search Patient");
+        check_purpose(gateway, caller, desk.clone()).await?;
+        disclose_nobody(gateway, caller, desk).await?;
+    }
     let along = page.supporting().await?;
     let self_url = format!("{base_url}{}", path.strip_prefix("/fhir").unwrap_or(path));
     Ok(json_response(200, &bundle(&base_url, (&self_url, &pairs), (page.shown, along), next)))

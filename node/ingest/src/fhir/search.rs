@@ -32,7 +32,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use serde_json::Value;
 
-use super::read::{accessed, check_purpose};
+use super::read::{check_purpose, disclose_nobody};
 use crate::error::ApiError;
 use crate::gateway::{Caller, Gateway};
 use crate::pages::Listing;
@@ -74,7 +74,7 @@ impl<'a> Searcher<'a> {
         asked.contains(&(owner.clone(), resource_type.to_owned()))
     }
 
-    fn asked_nobody(&self) -> bool {
+    pub(super) fn asked_nobody(&self) -> bool {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 }
@@ -167,7 +167,7 @@ pub(crate) async fn search_in(
     let found = answer(&library, scope, &query).await;
     if searcher.asked_nobody() {
         // That nobody was found is an answer too.
-        accessed(gateway, caller, place).await?;
+        disclose_nobody(gateway, caller, place).await?;
     }
     found
 }

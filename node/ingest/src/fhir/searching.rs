@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
@@ -17,12 +16,13 @@ use super::prefer::Preferences;
 use super::respond::{self, HttpResult, base_url, check_accept, finish};
 use super::search::{self, Scope};
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{self, BodyError, RequestHead};
 
 /// The paths of searches, but for those at which something can be written as well.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .route("/fhir/_search", post(post_search_all))
         .route("/fhir/{type}/_search", post(post_search))
         .route("/fhir/{type}/{id}/{inner}", get(get_compartment))

@@ -5,7 +5,6 @@ mod consult;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::routing::get;
@@ -20,14 +19,15 @@ use super::read::{accessed, check_purpose, refused};
 use super::respond::{HttpResult, check_accept, finish, is_json, json_response};
 use crate::error::ApiError;
 use crate::gateway::Gateway;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
 pub(crate) use consult::consult;
 
 /// Each operation on its type and on one resource of it, by GET and by POST.
-pub(super) fn routes() -> Router<Arc<App>> {
-    let mut router = Router::new();
+pub(super) fn routes() -> Routes<Arc<App>> {
+    let mut routes = Routes::new();
     for operation in Operation::ALL {
         let of_type = move |app: State<Arc<App>>, asked: RequestHead, body: Body| async move {
             finish(Box::pin(answer(&app, &asked, (operation, None), body)).await)
@@ -39,11 +39,11 @@ pub(super) fn routes() -> Router<Arc<App>> {
             finish(Box::pin(answer(&app, &asked, (operation, Some(id)), body)).await)
         };
         let (of, code) = (operation.resource_type(), operation.code());
-        router = router
-            .route(&format!("/fhir/{of}/${code}"), get(of_type).post(of_type))
-            .route(&format!("/fhir/{of}/{{id}}/${code}"), get(of_one).post(of_one));
+        routes = routes
+            .operational(&format!("/fhir/{of}/${code}"), get(of_type).post(of_type))
+            .operational(&format!("/fhir/{of}/{{id}}/${code}"), get(of_one).post(of_one));
     }
-    router
+    routes
 }
 
 /// What the capability statement says of the operations on a type; none: nothing.

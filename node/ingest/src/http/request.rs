@@ -17,6 +17,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
 use tokio::sync::OwnedSemaphorePermit;
 
+use crate::disclosure::Receipt;
 use crate::error::ApiError;
 use crate::error::{is_dicom_web, is_fhir, refusal};
 use crate::gateway::Caller;
@@ -86,7 +87,8 @@ impl RequestHead {
             None => Caller::unproven(text(PRINCIPAL)?.unwrap_or(ANONYMOUS), purpose),
         };
         let view = parts.extensions.get::<Arc<PageView>>().cloned();
-        let caller = Caller { view, ..caller.from(client_of(&parts.extensions)) };
+        let receipt = parts.extensions.get::<Arc<Receipt>>().cloned();
+        let caller = Caller { view, receipt, ..caller.from(client_of(&parts.extensions)) };
         let key = text(IDEMPOTENCY_KEY)?.filter(|key| !key.is_empty()).map(str::to_owned);
         let mut pairs = pairs_of(&parts.uri)?;
         if !is_fhir(parts.uri.path()) {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use futures::future::BoxFuture;
 use schema_api::patient::UnreachedPlace;
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use tokio::sync::watch;
 
+use super::Routes;
 use crate::fhir::ImportFolder;
 use crate::gateway::Gateway;
 use crate::http::proxies::Network;
@@ -27,7 +27,7 @@ pub trait DerivedCopy: Send + Sync {
 pub type OwnUrl = Arc<dyn Fn(&RequestHead) -> String + Send + Sync>;
 /// Paths of other crates for the callers of one organisation. They answer behind the same door as
 /// all others: known callers only, within the limits of the node.
-pub type MorePaths = Arc<dyn Fn(&Gateway, OwnUrl) -> Router + Send + Sync>;
+pub type MorePaths = Arc<dyn Fn(&Gateway, OwnUrl) -> Routes + Send + Sync>;
 /// Gives further metrics: names with values.
 pub type MoreMetrics = Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync>;
 

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use axum::{Json, Router};
 use node_auth::security::IssuedToken;
 use node_auth::{Refusal, Security};
 use schema_types::error_code::ErrorCode;
@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::token::post_token;
 use crate::api::access::{self, SESSIONS, record_session};
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::RequestHead;
 
@@ -23,13 +24,13 @@ use crate::http::request::RequestHead;
 const REASON_CHARACTERS_MAX: usize = 120;
 
 /// The paths; those that need no identity are in `guard`.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/auth/login", post(log_in))
-        .route("/auth/renew", post(renew))
-        .route("/auth/token", post(post_token))
-        .route("/auth/emergency", post(emergency))
-        .route("/auth/revoke", post(revoke))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .operational("/auth/login", post(log_in))
+        .operational("/auth/renew", post(renew))
+        .operational("/auth/token", post(post_token))
+        .operational("/auth/emergency", post(emergency))
+        .operational("/auth/revoke", post(revoke))
 }
 
 pub(super) fn security(app: &App) -> Result<Arc<Security>, ApiError> {

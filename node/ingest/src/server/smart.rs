@@ -13,15 +13,16 @@ mod sealed;
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use super::token::{OAuthError, TokenForm};
 use crate::error::ApiError;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
@@ -41,22 +42,22 @@ pub(super) const OPEN: [&str; 8] = [
 /// The characters that are escaped in a query: all but the unreserved ones of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/.well-known/openid-configuration", get(openid::get_configuration))
-        .route("/auth/jwks", get(openid::get_keys))
-        .route("/auth/authorize", get(authorize::authorize).post(authorize::authorize))
-        .route("/auth/token/revoke", post(inspect::post_revoke))
-        .route("/auth/token/introspect", post(inspect::post_introspect))
-        .route("/auth/providers", get(provider::get_providers))
-        .route("/auth/providers/start", post(provider::post_start))
-        .route("/auth/providers/finish", post(provider::post_finish))
-        .route("/auth/apps", get(consent::get_apps))
-        .route("/auth/apps/launch", post(consent::post_launch))
-        .route("/auth/apps/request", post(consent::post_request))
-        .route("/auth/apps/decision", post(consent::post_decision))
-        .route("/auth/apps/authorizations", get(consent::get_authorizations))
-        .route("/auth/apps/withdraw", post(consent::post_withdraw))
+pub(super) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
+        .operational("/.well-known/openid-configuration", get(openid::get_configuration))
+        .operational("/auth/jwks", get(openid::get_keys))
+        .operational("/auth/authorize", get(authorize::authorize).post(authorize::authorize))
+        .operational("/auth/token/revoke", post(inspect::post_revoke))
+        .operational("/auth/token/introspect", post(inspect::post_introspect))
+        .operational("/auth/providers", get(provider::get_providers))
+        .operational("/auth/providers/start", post(provider::post_start))
+        .operational("/auth/providers/finish", post(provider::post_finish))
+        .operational("/auth/apps", get(consent::get_apps))
+        .operational("/auth/apps/launch", post(consent::post_launch))
+        .operational("/auth/apps/request", post(consent::post_request))
+        .operational("/auth/apps/decision", post(consent::post_decision))
+        .operational("/auth/apps/authorizations", get(consent::get_authorizations))
+        .operational("/auth/apps/withdraw", post(consent::post_withdraw))
 }
 
 fn respond(result: Result<Value, ApiError>) -> Response {

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
@@ -31,6 +30,7 @@ use crate::error::ApiError;
 use crate::fhir::read;
 use crate::fhir::respond::{base_url, check_accept, json_response};
 use crate::fhir::scopes::includes;
+use crate::http::Routes;
 use crate::http::app::App;
 use crate::http::request::{RequestHead, receive_small};
 
@@ -38,14 +38,17 @@ use crate::http::request::{RequestHead, receive_small};
 const SOCKET_PATH: &str = "websocket";
 
 /// The paths.
-pub(crate) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(crate) fn routes() -> Routes<Arc<App>> {
+    Routes::new()
         .route("/fhir/websocket", get(get_socket))
-        .route("/fhir/Subscription/$status", get(all_status).post(all_status))
-        .route("/fhir/Subscription/$get-ws-binding-token", get(all_tokens).post(all_tokens))
-        .route("/fhir/Subscription/{id}/$status", get(one_status).post(one_status))
+        .operational("/fhir/Subscription/$status", get(all_status).post(all_status))
+        .operational("/fhir/Subscription/$get-ws-binding-token", get(all_tokens).post(all_tokens))
+        .operational("/fhir/Subscription/{id}/$status", get(one_status).post(one_status))
         .route("/fhir/Subscription/{id}/$events", get(one_events).post(one_events))
-        .route("/fhir/Subscription/{id}/$get-ws-binding-token", get(one_token).post(one_token))
+        .operational(
+            "/fhir/Subscription/{id}/$get-ws-binding-token",
+            get(one_token).post(one_token),
+        )
 }
 
 /// What the capability statement says of subscriptions.

@@ -26,13 +26,7 @@ const OF_PROVIDER: char = '#';
 /// Who subscribed, as somebody who asks; `None` once they may not any more.
 pub(crate) fn subscriber(gateway: &Gateway, registration: &Registration) -> Option<Caller> {
     let Registration { principal, purpose, authority, at, .. } = registration;
-    let mut caller = Caller {
-        principal: principal.clone(),
-        purpose: purpose.clone(),
-        authority: authority.clone(),
-        client: None,
-        view: None,
-    };
+    let mut caller = Caller::new(principal.clone(), purpose.clone(), authority.clone());
     let (Some(security), Authority::Granted(grant)) = (&gateway.security, authority) else {
         let is_known = gateway.security.is_none() || *authority == Authority::Internal;
         return is_known.then_some(caller);

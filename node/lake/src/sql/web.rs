@@ -8,7 +8,6 @@ mod moment;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
 use axum::response::Response;
@@ -16,7 +15,7 @@ use axum::routing::{get, post};
 use node_ingest::disclosure::{Disclosed, Disclosure};
 use node_ingest::error::ApiError;
 use node_ingest::gateway::Gateway;
-use node_ingest::http::{MorePaths, OwnUrl, RequestHead};
+use node_ingest::http::{MorePaths, OwnUrl, RequestHead, RouteTable, Routes};
 use schema_api::sql::{SqlAnswer, SqlColumn, SqlRequest};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::TenantId;
@@ -37,7 +36,7 @@ pub fn paths(warehouse: Arc<Warehouse>, places: Places, tenant: TenantId) -> Mor
     let (counted, index) = (Arc::default(), Arc::default());
     Arc::new(move |gateway: &Gateway, _: OwnUrl| {
         if gateway.tenant != tenant {
-            return Router::new();
+            return Routes::new();
         }
         let desk = LakeDesk {
             gateway: gateway.clone(),
@@ -46,12 +45,21 @@ pub fn paths(warehouse: Arc<Warehouse>, places: Places, tenant: TenantId) -> Mor
             counted: Arc::clone(&counted),
             index: Arc::clone(&index),
         };
-        Router::new()
-            .route("/api/v1/sql", post(ask))
-            .route("/api/v1/sql/tables", get(known::get_tables))
-            .route("/api/v1/day", get(day::web::get_day))
-            .with_state(desk)
+        routes().with_state(desk)
     })
+}
+
+/// The routes of a lake.
+#[must_use]
+pub fn route_table() -> RouteTable {
+    routes().into_table()
+}
+
+fn routes() -> Routes<LakeDesk> {
+    Routes::new()
+        .route("/api/v1/sql", post(ask))
+        .operational("/api/v1/sql/tables", get(known::get_tables))
+        .restricted("/api/v1/day", get(day::web::get_day))
 }
 
 async fn ask(State(desk): State<LakeDesk>, asked: RequestHead, body: Body) -> Response {

@@ -1,7 +1,7 @@
 //! Takes from resources what a question selects, following the definitions of the standard: a name
 //! that no element has is an error, one without a value is `null`.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use futures::future::BoxFuture;
 use graphql_parser::query::{
@@ -58,6 +58,7 @@ pub(super) struct Selecting<'a> {
     question: &'a Question<'a>,
     resources: Resources<'a>,
     values: AtomicUsize,
+    has_looked: AtomicBool,
 }
 
 fn has(directives: &[Directive<'static, String>], name: &str) -> bool {
@@ -66,7 +67,13 @@ fn has(directives: &[Directive<'static, String>], name: &str) -> bool {
 
 impl<'a> Selecting<'a> {
     pub(super) fn new(question: &'a Question<'a>, searcher: &'a Searcher<'a>) -> Self {
-        Self { question, resources: Resources::new(searcher), values: AtomicUsize::new(0) }
+        let (values, has_looked) = (AtomicUsize::new(0), AtomicBool::new(false));
+        Self { question, resources: Resources::new(searcher), values, has_looked }
+    }
+
+    /// Whether a field asked for resources.
+    pub(super) fn has_looked(&self) -> bool {
+        self.has_looked.load(Ordering::Relaxed)
     }
 
     /// The answer about one resource, or about all.
@@ -143,6 +150,7 @@ impl<'a> Selecting<'a> {
         let Some(asked) = Asked::of(name) else {
             return Err(wrong(format!("{} has no field of a name that is asked for", focus.of)));
         };
+        self.has_looked.store(true, Ordering::Relaxed);
         self.found(focus, field, (asked, shape)).await
     }
 

@@ -20,7 +20,7 @@ use schema_wire::journal::StoredResource;
 use super::entries::{HistoryEntry, HistoryPage};
 use super::question::{HistoryQuestion, Place};
 use crate::error::ApiError;
-use crate::fhir::read::{accessed, ask, check_purpose, check_read, read};
+use crate::fhir::read::{ask, check_purpose, check_read, disclose_nobody, read};
 use crate::fhir::scopes::{READ, SEARCH, Scopes};
 use crate::fhir::versions::former_owners;
 use crate::fhir::{guard, index, stored};
@@ -318,7 +318,7 @@ pub(super) async fn of_types(
     }
     if seen.is_empty() {
         // That there was nothing is an answer too.
-        accessed(gateway, caller, place).await?;
+        disclose_nobody(gateway, caller, place).await?;
     }
     Ok(page)
 }

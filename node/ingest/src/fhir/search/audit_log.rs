@@ -15,7 +15,7 @@ use schema_r4::search::{
     Condition, Criterion, Modifier, Query, ReferenceValue, SearchValue, SortKey, Summary, Total,
     Wanted,
 };
-use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::time::{MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
@@ -25,8 +25,9 @@ use super::gather::count_of;
 use super::library::{FoundMatch, Library};
 use super::{searchset, shown, too_many};
 use crate::api::balp;
+use crate::disclosure::Disclosure;
 use crate::error::ApiError;
-use crate::fhir::read::{FoundResource, accessed, check_purpose, question};
+use crate::fhir::read::{FoundResource, check_purpose, disclose_nobody};
 use crate::gateway::{Caller, Gateway};
 use crate::http::limits::{REVIEW_RECORDS_MAX, SEARCH_LOOKED_AT_MAX, SEARCH_SORTED_MAX};
 use crate::pages::{Listing, foreign};
@@ -67,7 +68,7 @@ pub(crate) async fn read_event(
         return Ok(None);
     };
     let resource = render(&entry, &BTreeSet::new())?;
-    accessed(gateway, caller, (desk, READ)).await?;
+    disclose_nobody(gateway, caller, (desk, READ)).await?;
     Ok(Some(FoundResource { resource, version: 1, updated_at: entry.record.at }))
 }
 
@@ -103,10 +104,9 @@ pub(super) async fn search(library: &Library<'_>, query: &Query) -> Result<Value
     let included = Box::pin(library.included(&query.includes, &visible)).await?;
     let included = shown(searcher, included).await?;
     // As for `audit trail`, the search is in the trail of the patients that it names.
-    let named: Vec<EntityId> = scan.named.iter().map(|key| gateway.patient(key)).collect();
-    let what = (AuditAction::Read, SEARCH, AuditOutcome::Done);
-    let draft = gateway.draft(caller, &question(gateway), desk, what);
-    gateway.runtime.record_touching(draft, &named).await?;
+    let mut disclosure = Disclosure::new(gateway, caller, (desk, SEARCH)).via("fhir");
+    scan.named.iter().for_each(|key| disclosure.add_audited(gateway.patient(key)));
+    let visible = disclosure.release(visible).await?.into_inner();
     let next = match next {
         Some((at, shard, index)) => {
             let place = [&at.to_be_bytes()[..], &shard.to_be_bytes(), &index.to_be_bytes()];

@@ -77,13 +77,7 @@ async fn make(
     patient: &EntityId,
     (state, missing): (&PatientState, &[EncounterId]),
 ) -> Result<bool, SubmitError> {
-    let caller = &Caller {
-        principal: PrincipalId::new(PRINCIPAL),
-        purpose: "HOPERAT".to_owned(),
-        authority: Authority::Internal,
-        client: None,
-        view: None,
-    };
+    let caller = &Caller::new(PrincipalId::new(PRINCIPAL), "HOPERAT", Authority::Internal);
     let source = SourceId::new(PRINCIPAL);
     let knowledge = gateway.registry.current(gateway).await?;
     let snapshot = gateway.runtime.snapshot().await?;
