@@ -1,7 +1,6 @@
 //! What is read without waking anybody: searches, the audit trail, what a node has in hand.
 
 pub mod habits;
-pub(crate) mod known_states;
 pub mod older;
 pub mod older_writers;
 pub mod pace;

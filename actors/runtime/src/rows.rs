@@ -9,6 +9,7 @@ pub(crate) mod disclosed;
 pub mod found;
 pub mod found_people;
 pub(crate) mod index;
+pub(crate) mod known_states;
 pub mod live;
 pub mod load;
 pub(crate) mod merge;

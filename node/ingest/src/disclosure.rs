@@ -1,8 +1,8 @@
 //! The access check of all interfaces (ACC-1, AUD-1).
 //!
 //! A [`Permit`] can be obtained only from the access decision for a patient, and a [`Disclosed`]
-//! value only by committing the audit record that lists the permitted patients. An HTTP route cannot
-//! respond with patient data without having done both: see [`Receipt`].
+//! value only by committing the audit record that lists the permitted patients. An HTTP route
+//! cannot respond with patient data without having done both: see [`Receipt`].
 
 mod checks;
 mod devices;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::commit::core::Core;
 use crate::entity::access::AccessControl;
 use crate::entity::holds::Holds;
-use crate::read::known_states::KnownStates;
+use crate::rows::known_states::KnownStates;
 
 /// The node as its actors see it.
 pub(crate) struct NodeContext {

@@ -1,4 +1,4 @@
-//! Invariant ids live once: those of the platform in `deploy/invariants.md`, an entity's own in its README.
+//! Invariant ids live once: in `deploy/invariants.md`, or an entity's own in its README.
 //! An id that is cited must exist; one that is enforced must be cited where it is enforced and in
 //! a test. Whether the citation is true is for review.
 
