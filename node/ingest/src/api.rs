@@ -48,6 +48,7 @@ mod step_requests;
 mod summary;
 mod timeline;
 mod timeline_text;
+pub(crate) mod trail;
 pub(crate) mod unusual;
 mod view;
 mod waiting;
@@ -166,7 +167,7 @@ fn other_routes() -> Routes<Arc<App>> {
         .restricted("/api/v1/audit/review", get(review::get_review))
         .restricted("/api/v1/audit/emergencies", get(emergencies::get_emergencies))
         .restricted("/api/v1/audit/unusual", get(unusual::get_unusual))
-        .restricted("/api/v1/audit/review/{emergency}", post(review::post_review))
+        .outcome("/api/v1/audit/review/{emergency}", post(review::post_review))
         .restricted("/api/v1/audit/principals/{principal}", get(breach::get_principal))
         .merge(people_routes())
         .merge(cluster_routes())

@@ -24,9 +24,9 @@ const OF_A_LAKE: [(&str, Method); 3] = [
 #[test]
 fn the_table_has_the_paths_of_the_server_and_no_others() {
     let mut served = BTreeSet::new();
-    for route in ROUTES.split(".route(").skip(1) {
-        let path = route.split('"').nth(1).unwrap();
-        let handlers = route.split('"').nth(2).unwrap();
+    let texts: Vec<&str> = ROUTES.split('"').skip(1).collect();
+    for route in texts.chunks_exact(2).filter(|route| route[0].starts_with("/api/v1")) {
+        let (path, handlers) = (route[0], route[1]);
         for (method, call) in [(Method::Get, "get("), (Method::Post, "post(")] {
             if handlers.contains(call) {
                 served.insert((path, method));
