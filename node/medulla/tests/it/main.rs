@@ -9,6 +9,7 @@ mod console;
 mod examples;
 mod images;
 mod live;
+mod matrix;
 mod metrics;
 mod paging;
 mod partial_files;

@@ -1,0 +1,275 @@
+//! The kinds of caller, and what each of them may see according to `node/auth/README.md`.
+
+use std::time::Duration;
+
+use super::entry::{Control, Entry, Interface, Source};
+use super::http::{QUIET, TIMEOUT};
+use super::markers::Patient::{Erased, Foreign, Hiv, OptOut, Plain, Refusing, South, Vip};
+use super::markers::{Kind, Marker, Patient};
+
+/// The built-in policies let no role read single records for research. This rule is added to
+/// them, so that every interface has to apply an opt-out and to withhold names.
+pub(super) const STUDY_POLICY: &str = r#"
+@id("study-nurses-read-for-research")
+permit (principal in Role::"study-nurse", action == Action::"read", resource)
+when {
+  context.purpose == "HRESCH" &&
+  (!(resource is Desk) || resource in Group::"clinical-desks" || resource == Desk::"query")
+};
+"#;
+/// The scope of the caller `scoped`.
+pub(super) const SCOPE: &str = "patient/Observation.rs?category=laboratory";
+
+/// How a caller authenticates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Credentials {
+    None,
+    /// An account, and for MLLP and DIMSE a certificate with the same rights.
+    Account,
+    /// A token of an identity provider.
+    Provider,
+}
+
+pub(super) struct Caller {
+    pub(super) name: &'static str,
+    pub(super) credentials: Credentials,
+    pub(super) roles: &'static [&'static str],
+    pub(super) facilities: &'static [&'static str],
+    pub(super) tenant: &'static str,
+    pub(super) purpose: &'static str,
+    /// The patient whom the caller's token names.
+    pub(super) own: Option<Patient>,
+    /// The patients whom the caller may see.
+    visible: &'static [Patient],
+    /// The kinds of their data that the caller may see.
+    shows: fn(Kind) -> bool,
+    /// The entries that the caller sends. Those who send only some cover one further rule each.
+    pub(super) sends: fn(&Entry) -> bool,
+    /// The patients for whom requests about one patient are sent.
+    pub(super) reads: &'static [Patient],
+    /// The patients to whom writes are sent, all of which must be without effect. If there are
+    /// none, writes go to throw-away patients.
+    pub(super) cannot_write: &'static [Patient],
+}
+
+impl Caller {
+    pub(super) fn certificate(&self) -> String {
+        format!("{}-system", self.name)
+    }
+
+    /// How long to wait for the first item of a stream. Only clinicians are sure to get one.
+    pub(super) fn stream_timeout(&self) -> Duration {
+        let is_treating = self.roles.contains(&"clinician") && self.purpose == "TREAT";
+        if is_treating && self.own.is_none() { TIMEOUT } else { 2 * QUIET }
+    }
+
+    pub(super) fn may_see(&self, (patient, kind): Marker, entry: &Entry) -> bool {
+        let is_own_organisation = (patient == Foreign) != self.tenant.is_empty();
+        let has_role = |role| self.roles.contains(&role);
+        match entry.source {
+            // The audit log outlives an erasure. It names a record by its key, and a failed request
+            // by the key or number that was requested, even if that is of another organisation.
+            Source::AuditLog if has_role("auditor") => {
+                let mut colleagues = CALLERS.iter().filter(|caller| caller.tenant == self.tenant);
+                let was_requested = colleagues.any(|caller| caller.reads.contains(&patient));
+                return (is_own_organisation || was_requested)
+                    && matches!(kind, Kind::Key | Kind::Mrn);
+            }
+            // Critical alerts stay visible under the label V (decision 020).
+            Source::Alerts if patient == Vip && matches!(kind, Kind::Key | Kind::Alert) => {
+                return self.visible.contains(&Hiv)
+                    && self.own.is_none()
+                    && (self.shows)(Kind::Alert);
+            }
+            // A quarantined message is filed under no patient, so no consent or label covers it.
+            Source::Quarantine if has_role("operator") => {
+                let is_in_message =
+                    matches!(kind, Kind::Key | Kind::Name | Kind::Mrn | Kind::Unfiled);
+                return is_own_organisation && patient != Erased && is_in_message;
+            }
+            Source::Records | Source::Alerts | Source::AuditLog | Source::Quarantine => {}
+        }
+        self.visible.contains(&patient) && (self.shows)(kind)
+    }
+}
+
+fn mentions(entry: &Entry, words: &str) -> bool {
+    words.split('|').any(|word| entry.name.contains(word))
+}
+
+fn everything(kind: Kind) -> bool {
+    kind != Kind::Unfiled
+}
+
+fn unlabelled(kind: Kind) -> bool {
+    everything(kind) && kind != Kind::Secret
+}
+
+fn for_research(kind: Kind) -> bool {
+    unlabelled(kind) && !matches!(kind, Kind::Name | Kind::Mrn)
+}
+
+fn for_payment(kind: Kind) -> bool {
+    matches!(kind, Kind::Key | Kind::Name | Kind::Mrn | Kind::Stay | Kind::Diagnosis | Kind::Claim)
+}
+
+fn in_scope(kind: Kind) -> bool {
+    matches!(kind, Kind::Key | Kind::Lab)
+}
+
+const EVERYBODY: &[Patient] = &[Plain, Refusing, Hiv, Vip, South, OptOut];
+const UNRESTRICTED: &[Patient] = &[Plain, Refusing, Hiv, South, OptOut];
+pub(super) const FOR_RESEARCH: &[Patient] = &[Plain, Refusing, Hiv, South];
+
+/// A caller who may see and change no patient.
+const OUTSIDER: Caller = Caller {
+    name: "",
+    credentials: Credentials::Account,
+    roles: &[],
+    facilities: &[],
+    tenant: "",
+    purpose: "TREAT",
+    own: None,
+    visible: &[],
+    shows: unlabelled,
+    sends: |_| true,
+    reads: &[Plain],
+    cannot_write: &[Plain],
+};
+
+/// The clinician who may see everything. Asynchronous responses and exports are hers.
+pub(super) const LABELLED: Caller = Caller {
+    name: "labelled",
+    roles: &["clinician", "labelled-records"],
+    visible: EVERYBODY,
+    shows: everything,
+    reads: &[Hiv, Erased],
+    cannot_write: &[],
+    ..OUTSIDER
+};
+
+/// The same clinician before the erasure.
+pub(super) const BEFORE_ERASURE: Caller = Caller {
+    visible: &[Plain, Refusing, Hiv, Vip, South, OptOut, Erased],
+    reads: &[Erased],
+    ..LABELLED
+};
+
+/// Callers whose requests take longest are first.
+pub(super) const CALLERS: &[Caller] = &[
+    LABELLED,
+    Caller {
+        name: "refused",
+        roles: &["clinician"],
+        visible: &[Plain, Hiv, South, OptOut],
+        reads: &[Refusing, Vip],
+        cannot_write: &[Refusing],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "north",
+        roles: &["clinician"],
+        facilities: &["NORTH"],
+        visible: &[Plain, Refusing, Hiv, OptOut],
+        reads: &[Hiv, South, Foreign],
+        cannot_write: &[South],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "study-nurse",
+        roles: &["study-nurse"],
+        purpose: "HRESCH",
+        visible: FOR_RESEARCH,
+        shows: for_research,
+        sends: |entry| entry.control != Control::None && entry.interface != Interface::Sql,
+        reads: &[Hiv, OptOut],
+        ..OUTSIDER
+    },
+    // For this purpose the policies grant queries over all patients, but no record.
+    Caller {
+        name: "analyst",
+        roles: &["clinician", "auditor"],
+        purpose: "HOPERAT",
+        visible: UNRESTRICTED,
+        sends: |entry| {
+            mentions(entry, "query|Cohort|acilit|Device.|/sql|SQL patient|SQL obs|SQL access")
+        },
+        reads: &[Vip],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "south",
+        roles: &["clinician"],
+        facilities: &["SOUTH"],
+        visible: &[South],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "foreign",
+        roles: &["clinician", "labelled-records", "auditor"],
+        tenant: "other",
+        visible: &[Foreign],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "billing",
+        roles: &["billing"],
+        purpose: "HPAYMT",
+        visible: UNRESTRICTED,
+        shows: for_payment,
+        reads: &[Hiv, Vip],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "patient",
+        roles: &["patient"],
+        purpose: "PATRQT",
+        own: Some(Hiv),
+        visible: &[Hiv],
+        shows: everything,
+        reads: &[Hiv, Plain],
+        cannot_write: &[Hiv],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "records-manager",
+        roles: &["records-manager"],
+        visible: UNRESTRICTED,
+        sends: |entry| mentions(entry, "/corrections|/overlays|/api/v1/patients"),
+        reads: &[Vip],
+        cannot_write: &[],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "privacy-officer",
+        roles: &["privacy-officer"],
+        purpose: "PATRQT",
+        visible: EVERYBODY,
+        shows: everything,
+        sends: |entry| mentions(entry, "/api/v1/patients|$everything"),
+        reads: &[Erased],
+        cannot_write: &[],
+        ..OUTSIDER
+    },
+    Caller {
+        name: "scoped",
+        credentials: Credentials::Provider,
+        roles: &["clinician"],
+        own: Some(Plain),
+        visible: &[Plain],
+        shows: in_scope,
+        reads: &[Plain, OptOut],
+        ..OUTSIDER
+    },
+    Caller { name: "auditor", roles: &["auditor"], purpose: "HOPERAT", ..OUTSIDER },
+    Caller {
+        name: "operator",
+        roles: &["operator", "administrator"],
+        purpose: "HOPERAT",
+        reads: &[Plain, Erased],
+        ..OUTSIDER
+    },
+    Caller { name: "researcher", roles: &["researcher"], purpose: "HRESCH", ..OUTSIDER },
+    Caller { name: "sender", roles: &["system"], cannot_write: &[], ..OUTSIDER },
+    Caller { name: "anonymous", credentials: Credentials::None, ..OUTSIDER },
+];
