@@ -5,9 +5,12 @@ mod access;
 mod alerts;
 mod batch;
 mod census;
+mod context;
 mod entity;
 mod facility;
 mod names;
+mod others;
+mod outside;
 mod patient;
 mod places;
 mod population;
@@ -104,6 +107,8 @@ pub struct Harvester {
     /// Held while batches are written, so that a repair does not interleave with them.
     writing: Arc<tokio::sync::Mutex<()>>,
     whereabouts: BTreeMap<EntityId, Arc<Whereabouts>>,
+    /// Whether a device was ever associated with a patient.
+    is_worn: BTreeMap<EntityId, bool>,
     sealer: Sealer,
     /// Audit records that the next batch may cover.
     records_max: u64,
@@ -151,6 +156,7 @@ impl Harvester {
             lake: Arc::new(Mutex::new(lake)),
             writing: Arc::default(),
             whereabouts: BTreeMap::new(),
+            is_worn: BTreeMap::new(),
             sealer: Sealer::default(),
             records_max: BATCH_RECORDS_FIRST,
             tables,
@@ -169,6 +175,7 @@ impl Harvester {
             lake: Arc::clone(&self.lake),
             writing: Arc::clone(&self.writing),
             whereabouts: BTreeMap::new(),
+            is_worn: BTreeMap::new(),
             sealer: Sealer::default(),
             records_max: self.records_max,
             tables: self.tables.clone(),

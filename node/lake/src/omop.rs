@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::privacy::Protection;
 use crate::rows::{Cell, Day};
-use crate::shape::{ColumnKind, Period, Shape};
+use crate::shape::{CONTEXT_KEYS, ColumnKind, Period, Shape};
 use crate::tables::{FINDINGS, PEOPLE};
 
 /// What tables are called here: their names, behind this.
@@ -60,7 +60,7 @@ pub fn shapes() -> Vec<Shape> {
 fn shape(table: &Table) -> Shape {
     let mut columns: Vec<(&str, ColumnKind)> =
         table.fields.iter().map(|field| (field.name, kind(field.kind))).collect();
-    columns.push(("committed_version", ColumnKind::Whole));
+    columns.extend([("committed_version", ColumnKind::Whole), (CONTEXT_KEYS, ColumnKind::Text)]);
     let area = match OF_PEOPLE.contains(&table.name) {
         true => (PEOPLE, Protection::Identifying),
         false => (FINDINGS, Protection::Row),
@@ -80,11 +80,11 @@ const fn kind(of: Kind) -> ColumnKind {
 
 /// The cells of a row.
 #[must_use]
-pub fn cells(row: &OmopRow, version: i64) -> Vec<Cell> {
+pub fn cells(row: &OmopRow, version: i64, context: &str) -> Vec<Cell> {
     let table = tables().iter().find(|table| table.name == row.table);
     let fields = table.into_iter().flat_map(|table| &table.fields);
     let cells = fields.zip(&row.values).map(|(field, value)| cell(field.kind, value));
-    cells.chain([Cell::Whole(version)]).collect()
+    cells.chain([Cell::Whole(version), Cell::text(context)]).collect()
 }
 
 fn cell(of: Kind, value: &Value) -> Cell {
@@ -130,7 +130,7 @@ mod tests {
         for resource in &resources {
             for row in mapper.rows(resource, &Context::default()).rows {
                 let shape = shapes.iter().find(|shape| shape.name == name(row.table)).unwrap();
-                let cells = cells(&row, 9);
+                let cells = cells(&row, 9, "");
                 assert_eq!(cells.len(), shape.columns.len());
                 let of = resource["resourceType"].as_str().unwrap();
                 assert!(of_type(of).contains(&row.table), "{of}: {}", row.table);

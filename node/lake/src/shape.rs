@@ -15,6 +15,9 @@ use crate::rows::Day;
 pub const PATIENT_KEY: &str = "patient_key";
 /// The column that names a row: a later statement of the same takes its place.
 pub const ROW_KEY: &str = "row_key";
+/// The column that lists, separated by spaces, the other resources whose labels also withhold a
+/// row. The column of a view cannot begin with an underscore.
+pub const CONTEXT_KEYS: &str = "_context_keys";
 
 /// What a column holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

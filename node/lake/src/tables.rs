@@ -3,7 +3,7 @@
 
 use crate::privacy::{self, Protection};
 use crate::shape::ColumnKind::{Bytes, Date, Flag, Instant, Number, Text, Whole};
-use crate::shape::{Period, Shape};
+use crate::shape::{CONTEXT_KEYS, Period, Shape};
 
 /// Who people are.
 pub const PEOPLE: &str = "people";
@@ -126,12 +126,13 @@ pub fn observation() -> Shape {
         ("facility", Text),
         ("unit_of_care", Text),
         ("committed_version", Whole),
+        (CONTEXT_KEYS, Text),
     ];
     Shape::new((FINDINGS, Protection::Row), "observation", Period::Day, &columns)
 }
 
-/// A value of an Observation that names a device and no patient. It is not in `observation`, which
-/// has the patient's copy of it if the device was associated.
+/// A value of an Observation that names no patient, and a device that was never associated with
+/// one.
 #[must_use]
 pub fn device_observation() -> Shape {
     Shape { name: "device_observation".to_owned(), ..observation() }

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use crate::files::Files;
 use crate::privacy::Protection;
 use crate::rows::Cell;
-use crate::shape::{Column, ColumnKind, Period, Shape};
+use crate::shape::{CONTEXT_KEYS, Column, ColumnKind, Period, Shape};
 use crate::tables::{FINDINGS, OPERATIONS};
 
 /// The one table of a view that is about nobody: what medicines are.
@@ -100,6 +100,7 @@ impl ViewTable {
         let committed =
             if is_taken("committed_version") { "_version" } else { "committed_version" };
         columns.push(Column { name: committed.to_owned(), kind: ColumnKind::Whole });
+        columns.push(Column { name: CONTEXT_KEYS.to_owned(), kind: ColumnKind::Text });
         let name = format!("view_{}", view.name().unwrap_or(name).to_lowercase());
         let area = if name == ABOUT_NOBODY { OPERATIONS } else { FINDINGS };
         let (area, protection) = (area.to_owned(), protection(view.resource()));

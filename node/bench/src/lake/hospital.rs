@@ -135,6 +135,7 @@ impl Month {
             Cell::text("general"),
             Cell::text(format!("ward-{}", patient % WARDS)),
             Cell::Whole(whole(number)),
+            Cell::Empty,
         ];
         let key = whole(number + 1);
         Row { day, key, order: 0, patient: Arc::from(format!("{person:032x}")), cells }

@@ -75,9 +75,23 @@ impl QueryAccess {
     }
 
     /// Whether data with a label may be read without a patient's consent.
-    pub(crate) fn allows_label(&self, label: &str) -> bool {
-        let (facilities, labels) = (own_facilities(&self.caller).to_vec(), vec![label.to_owned()]);
+    #[must_use]
+    pub fn allows_label(&self, label: &str) -> bool {
+        self.allows_label_at(own_facilities(&self.caller), label)
+    }
+
+    /// The same for the patients of these facilities.
+    #[must_use]
+    pub fn allows_label_at(&self, facilities: &[String], label: &str) -> bool {
+        let (facilities, labels) = (facilities.to_vec(), vec![label.to_owned()]);
         self.decide(&self.anyone, Facts { facilities, labels, ..Facts::default() })
+    }
+
+    /// Whether data about a patient may be read if they have a label.
+    #[must_use]
+    pub fn allows_label_of(&self, (patient, state): (&EntityId, &State), label: &str) -> bool {
+        let facts = Facts { labels: vec![label.to_owned()], ..Patient::facts(patient, state) };
+        self.decide(patient, facts)
     }
 
     /// Decides for a patient who is known to have no consents and labels.

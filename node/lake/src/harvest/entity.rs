@@ -18,7 +18,7 @@ use super::patient::{Changes, Writer};
 use super::places::Whereabouts;
 use super::records::Joined;
 use super::viewed::Touched;
-use super::{Harvester, alerts, facility, revision};
+use super::{Harvester, alerts, context, facility, revision};
 use crate::error::LakeError;
 use crate::limits::WHEREABOUTS_HELD_MAX;
 use crate::rejected::{ALL_TABLES, LAKE_ERROR, Rejection, Source};
@@ -158,10 +158,10 @@ impl Harvester {
         }
         let names = self.names.clone();
         let mut writer = Writer { names: &names, whereabouts: &whereabouts, version, changes };
-        let mut touched = Touched::default();
+        let mut touched = Touched::in_record(Arc::clone(&whereabouts));
         for row in &rows {
             for (event, order) in row.events.iter().zip(row.record.sequence..) {
-                tell(&mut writer, event, order);
+                tell(&mut writer, &mut touched, event, order);
                 touched.take(patient, event, order);
                 if let PatientEvent::ResourceStored { meta } = event
                     && let Some(revision) = revision::read(snapshot, (patient, meta), order).await?
@@ -207,31 +207,88 @@ impl Harvester {
         self.view(snapshot, (facility, touched), (version, changes)).await
     }
 
+    /// The values of a device that a patient wears or wore are that patient's, and an association
+    /// can be backdated. Such a device therefore has no rows, and loses those that it had.
     async fn device(
-        &self,
+        &mut self,
         snapshot: &dyn Snapshot,
         (device, part): (&EntityId, JournalPart),
         (version, changes): (i64, &mut Changes),
     ) -> Result<(), LakeError> {
         let mut reader = JournalReader::within(device, part);
-        let mut touched = Touched::default();
+        let (mut touched, mut has_association) = (Touched::default(), false);
         while let Some(page) = reader.next_page::<Device>(snapshot).await? {
             for row in &page {
-                for (event, order) in row.events.iter().zip(row.record.sequence..) {
-                    if let DeviceEvent::ResourceStored { meta } = event {
-                        touched.stored(meta, order);
-                    }
-                }
+                has_association |= take_device_row(&mut touched, row);
             }
         }
+        if has_association {
+            self.is_worn.remove(device);
+            touched.add_earlier(never_worn(snapshot, device, part.0).await?);
+        }
+        if touched.is_empty() {
+            return Ok(());
+        }
+        touched.is_of_worn_device = self.is_worn(snapshot, device).await?;
         self.view(snapshot, (device, touched), (version, changes)).await
+    }
+
+    async fn is_worn(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        device: &EntityId,
+    ) -> Result<bool, LakeError> {
+        if let Some(known) = self.is_worn.get(device) {
+            return Ok(*known);
+        }
+        let state = load::load::<Device>(snapshot, device).await?.state;
+        let is_worn = state.association.is_some() || !state.past_associations.is_empty();
+        if self.is_worn.len() >= WHEREABOUTS_HELD_MAX {
+            self.is_worn.pop_first();
+        }
+        self.is_worn.insert(device.clone(), is_worn);
+        Ok(is_worn)
     }
 }
 
+/// Notes the resources that a journal row stores. Returns whether it associates the device.
+fn take_device_row(touched: &mut Touched, row: &JournalRow<DeviceEvent>) -> bool {
+    for (event, order) in row.events.iter().zip(row.record.sequence..) {
+        if let DeviceEvent::ResourceStored { meta } = event {
+            touched.stored(meta, order);
+        }
+    }
+    row.events.iter().any(|event| {
+        matches!(event, DeviceEvent::Associated { .. } | DeviceEvent::AssociationsCorrected { .. })
+    })
+}
+
+/// The resources that a device stored before the sequence number `end`; none if it was associated
+/// by then.
+async fn never_worn(
+    snapshot: &dyn Snapshot,
+    device: &EntityId,
+    end: u64,
+) -> Result<Touched, LakeError> {
+    let mut touched = Touched::default();
+    if end <= 1 {
+        return Ok(touched);
+    }
+    let mut reader = JournalReader::within(device, (0, end - 1));
+    while let Some(page) = reader.next_page::<Device>(snapshot).await? {
+        if page.iter().any(|row| take_device_row(&mut touched, row)) {
+            return Ok(Touched::default());
+        }
+    }
+    Ok(touched)
+}
+
 /// What an event says by itself.
-fn tell(writer: &mut Writer<'_>, event: &PatientEvent, order: u64) {
+fn tell(writer: &mut Writer<'_>, touched: &mut Touched, event: &PatientEvent, order: u64) {
     if let PatientEvent::ObservationRecorded { observation, recorded_at, .. } = event {
-        writer.observation(observation, (*recorded_at, order));
+        let context = context::of_value(writer.names, writer.whereabouts, observation);
+        writer.observation(observation, (*recorded_at, order), &context);
+        touched.measured(observation, context);
     } else if let PatientEvent::ScoresRecorded { results } = event {
         for (number, result) in results.iter().enumerate() {
             writer.score(result, (order, number));

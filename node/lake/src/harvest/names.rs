@@ -90,6 +90,12 @@ impl Names {
         self.key(&[patient, "encounter", encounter])
     }
 
+    /// The key of a resource in [`crate::shape::CONTEXT_KEYS`]. It does not depend on the patient,
+    /// because a reference can lead to another record of a merge.
+    pub(crate) fn context(&self, resource_type: &str, id: &str) -> Arc<str> {
+        self.key(&["context", resource_type, id])
+    }
+
     pub(crate) fn entity(&self, entity: &EntityId) -> Arc<str> {
         self.key(&[entity.tenant().as_str(), entity.key()])
     }

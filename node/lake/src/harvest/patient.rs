@@ -45,7 +45,7 @@ pub(crate) fn number(value: Decimal) -> Cell {
 }
 
 /// The resource that an observation is part of: a value of several has a number behind its id.
-fn resource_of(observation: &str) -> &str {
+pub(super) fn resource_of(observation: &str) -> &str {
     let is_number = |rest: &str| !rest.is_empty() && rest.bytes().all(|one| one.is_ascii_digit());
     match observation.rsplit_once(".c") {
         Some((resource, rest)) if is_number(rest) => resource,
@@ -295,8 +295,13 @@ impl Writer<'_> {
         }
     }
 
-    /// An observation.
-    pub(crate) fn observation(&mut self, one: &Observation, (at, order): (Timestamp, u64)) {
+    /// An observation, with its context keys.
+    pub(crate) fn observation(
+        &mut self,
+        one: &Observation,
+        (at, order): (Timestamp, u64),
+        context: &str,
+    ) {
         let whereabouts = self.whereabouts;
         let key = self.row_key(&[one.id.as_str()]);
         let is_misfiled = matches!(&one.value, ObservationValue::Absent(why) if why == MISFILED);
@@ -308,8 +313,10 @@ impl Writer<'_> {
         let stay = one.encounter.as_ref().or_else(|| visit.map(|visit| &visit.encounter));
         let stay = stay.map(|stay| self.encounter_key(stay.as_str()));
         let place = visit.map(|visit| &visit.location);
-        let cells = observation_cells(self.names, (one, at), stay.as_deref(), place);
-        self.push("observation", (Day::of(one.effective_at), key, order), cells);
+        let mut cells = observation_cells(self.names, (one, at), stay.as_deref(), place);
+        cells.extend([Cell::Whole(self.version), Cell::text(context)]);
+        let (day, patient) = (Day::of(one.effective_at), Arc::clone(&whereabouts.patient));
+        self.table("observation").rows.push(Row { day, key, order, patient, cells });
         // The earlier statement can be of another day, where there can be one.
         let may_move = match one.status {
             ObservationStatus::Corrected | ObservationStatus::Withdrawn => true,

@@ -69,11 +69,15 @@ impl Whereabouts {
         Self { patient, visits }
     }
 
+    /// The visits that include a time, latest stay first.
+    pub(crate) fn during(&self, at: Timestamp) -> impl Iterator<Item = &Visit> {
+        let visits = self.visits.iter().rev();
+        visits.filter(move |visit| visit.from <= at && visit.to.is_none_or(|to| at < to))
+    }
+
     /// Where the patient was at a time, in a stay if one is meant.
     pub(crate) fn at(&self, at: Timestamp, encounter: Option<&EncounterId>) -> Option<&Visit> {
-        let is_then = |visit: &&Visit| visit.from <= at && visit.to.is_none_or(|to| at < to);
         let of_stay = |visit: &&Visit| encounter.is_none_or(|named| *named == visit.encounter);
-        let then = self.visits.iter().rev().filter(is_then);
-        then.clone().find(of_stay).or_else(|| then.clone().next())
+        self.during(at).find(of_stay).or_else(|| self.during(at).next())
     }
 }

@@ -79,7 +79,7 @@ pub(super) async fn mapped(
 pub(super) fn tell(
     (resource_type, mapped): (&str, Mapped),
     (row_key, order, day): (i64, u64, Day),
-    (patient, version): (&Arc<str>, i64),
+    (patient, version, context): (&Arc<str>, i64, &str),
     changes: &mut Changes,
 ) {
     for table in omop::of_type(resource_type) {
@@ -91,7 +91,7 @@ pub(super) fn tell(
             key: row_key,
             order,
             patient: Arc::clone(patient),
-            cells: omop::cells(row, version),
+            cells: omop::cells(row, version, context),
         }));
         if change.rows.len() == before {
             change.gone.push((row_key, order));

@@ -1,36 +1,66 @@
 //! Resources that changed, as rows of the views that are made of them.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use node_ingest::resources;
-use schema_fhir::{ExtractContext, Resource, extract};
-use schema_types::clinical::{ResourceKey, ResourceMeta};
+use schema_fhir::extract::security_labels;
+use schema_fhir::{ExtractContext, FhirFacts, Resource, extract};
+use schema_types::clinical::{Observation, ResourceKey, ResourceMeta};
 use schema_types::ids::{EntityId, EntityKind, MessageDigest, SourceId};
 use schema_types::patient::PatientEvent;
+use schema_types::time::Timestamp;
 use schema_views::omop::Mapped;
 use serde_json::Value;
 
-use super::patient::{Changes, observation_cells};
-use super::{Harvester, researched};
+use super::outside::{GROUP, OBSERVATION, is_public};
+use super::patient::{Changes, observation_cells, resource_of};
+use super::places::Whereabouts;
+use super::{Harvester, context, others, researched};
 use crate::error::LakeError;
 use crate::omop;
+use crate::privacy::index::{self, PATIENT_ACCESS};
 use crate::rejected::{LAKE_ERROR, Rejection, Source};
 use crate::rows::{Cell, Day, Row};
 use crate::views::{ViewTable, instant};
 
-/// The column of views that names a patient.
-const PATIENT_ID: &str = "patient_id";
-
-/// Resources of one owner that changed, each with the place of the last change.
+/// Resources of one owner that changed.
 #[derive(Default)]
-pub(super) struct Touched(BTreeMap<ResourceKey, (u64, Day)>);
+pub(super) struct Touched {
+    /// Each with the place of the last change.
+    resources: BTreeMap<ResourceKey, (u64, Day)>,
+    /// `None` if the owner is not a patient.
+    whereabouts: Option<Arc<Whereabouts>>,
+    /// The context keys that Observations have in the table `observation`, by id.
+    contexts: BTreeMap<String, String>,
+    /// Whether the owner is a device that was ever associated with a patient.
+    pub(super) is_of_worn_device: bool,
+}
 
 impl Touched {
+    pub(super) fn in_record(whereabouts: Arc<Whereabouts>) -> Self {
+        Self { whereabouts: Some(whereabouts), ..Self::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.resources.is_empty()
+    }
+
+    pub(super) fn add_earlier(&mut self, earlier: Self) {
+        for (key, place) in earlier.resources {
+            self.resources.entry(key).or_insert(place);
+        }
+    }
+
+    pub(super) fn measured(&mut self, value: &Observation, context: String) {
+        self.contexts.insert(resource_of(value.id.as_str()).to_owned(), context);
+    }
+
     pub(super) fn stored(&mut self, meta: &ResourceMeta, order: u64) {
-        self.0.insert(meta.key.clone(), (order, Day::of(meta.updated_at)));
+        self.resources.insert(meta.key.clone(), (order, Day::of(meta.updated_at)));
     }
 
     /// What an event of a patient says of resources.
@@ -50,16 +80,16 @@ impl Touched {
         {
             if *as_resource {
                 let key = key("Observation", observation.id.as_str());
-                self.0.insert(key, (order, Day::of(*recorded_at)));
+                self.resources.insert(key, (order, Day::of(*recorded_at)));
             }
         } else if let PatientEvent::DemographicsStated { stated_at, .. } = event {
-            self.0.insert(key("Patient", patient.key()), (order, Day::of(*stated_at)));
+            self.resources.insert(key("Patient", patient.key()), (order, Day::of(*stated_at)));
         } else if let PatientEvent::LinkAdded { at, .. } | PatientEvent::LinkRemoved { at, .. } =
             event
         {
-            self.0.insert(key("Patient", patient.key()), (order, Day::of(*at)));
+            self.resources.insert(key("Patient", patient.key()), (order, Day::of(*at)));
         } else if let PatientEvent::CorrectionRecorded { correction, identity: Some(_) } = event {
-            self.0.insert(key("Patient", patient.key()), (order, Day::of(correction.at)));
+            self.resources.insert(key("Patient", patient.key()), (order, Day::of(correction.at)));
         }
     }
 }
@@ -67,6 +97,7 @@ impl Touched {
 /// The values that all rows of one resource share.
 struct Target<'a> {
     owner: &'a EntityId,
+    touched: &'a Touched,
     resource: &'a ResourceKey,
     patient: &'a Arc<str>,
     row_key: i64,
@@ -106,7 +137,7 @@ impl Harvester {
             EntityKind::Patient => Arc::clone(&name),
             EntityKind::Device | EntityKind::Facility => Arc::from(""),
         };
-        for (resource, (order, day)) in &touched.0 {
+        for (resource, (order, day)) in &touched.resources {
             let (ResourceKey { resource_type, id }, order, day) = (resource, *order, *day);
             let mut tables = self.tables_of(resource_type);
             tables.extend(values_table(owner, resource_type).map(str::to_owned));
@@ -114,9 +145,17 @@ impl Harvester {
                 continue;
             }
             let row_key = self.names.owned_row(&name, &[owner.kind().name(), resource_type, id]);
-            let target =
-                Target { owner, resource, patient: &patient, row_key, order, day, version };
-            let rejections = match self.resource_rows(snapshot, &target, changes).await {
+            let target = Target {
+                owner,
+                touched: &touched,
+                resource,
+                patient: &patient,
+                row_key,
+                order,
+                day,
+                version,
+            };
+            let rejections = match Box::pin(self.resource_rows(snapshot, &target, changes)).await {
                 Err(error) if error.is_corrupt_source() => {
                     let reject =
                         |table: &String| Rejection::corrupt(table, Source::Resource, &error);
@@ -145,7 +184,12 @@ impl Harvester {
         changes: &mut Changes,
     ) -> Result<Vec<Rejection>, LakeError> {
         let name = (target.resource.resource_type.as_str(), target.resource.id.as_str());
-        let resource = resources::current(&self.gateway, snapshot, target.owner, name).await?;
+        if name.0 == GROUP && target.owner.kind() != EntityKind::Patient {
+            return Box::pin(self.group_rows(snapshot, target, changes)).await;
+        }
+        let resource = self.admitted(snapshot, target).await?;
+        let context = resource.as_ref().map(|resource| self.context(resource, target));
+        let context = context.transpose()?.unwrap_or_default();
         let mut rejections = Vec::new();
         if let Some(mapper) = self.omop.as_ref().filter(|_| !omop::of_type(name.0).is_empty()) {
             let (mapped, is_complete) = match &resource {
@@ -161,12 +205,12 @@ impl Harvester {
                 Rejection::new(&omop::name(table), Source::Resource, reason)
             }));
             let place = (target.row_key, target.order, target.day);
-            researched::tell((name.0, mapped), place, (target.patient, target.version), changes);
+            let shared = (target.patient, target.version, context.as_str());
+            researched::tell((name.0, mapped), place, shared, changes);
         }
         for view in self.views.iter().filter(|view| view.resource() == name.0) {
-            if let Some(reason) = self.view_rows(view, resource.as_ref(), target, changes) {
-                rejections.push(Rejection::new(&view.shape.name, Source::Resource, reason));
-            }
+            let parts = resource.iter().map(|resource| (target.patient, resource));
+            rejections.extend(view_rows(view, parts, (target, &context), changes));
         }
         if let Some(table) = values_table(target.owner, name.0) {
             let rows = resource.map(|resource| self.value_rows(resource, target)).transpose()?;
@@ -180,18 +224,85 @@ impl Harvester {
         Ok(rejections)
     }
 
-    /// The rows of an Observation that has no patient: at least one.
-    fn value_rows(&self, resource: Value, target: &Target<'_>) -> Result<Vec<Row>, SubmitError> {
-        let damaged = || SubmitError::Damaged { place: "resource body".to_owned() };
-        let updated = resource.pointer("/meta/lastUpdated").and_then(Value::as_str);
-        let received_at = updated.and_then(instant).ok_or_else(damaged)?;
+    /// The part of a resource's current version that may become rows.
+    async fn admitted(
+        &self,
+        snapshot: &dyn Snapshot,
+        target: &Target<'_>,
+    ) -> Result<Option<Value>, LakeError> {
+        let name = (target.resource.resource_type.as_str(), target.resource.id.as_str());
+        // A Binary has the labels of the resources that attach it, which its rows cannot follow.
+        if name.0 == "Binary" || name.0 == OBSERVATION && target.touched.is_of_worn_device {
+            return Ok(None);
+        }
+        let resource = resources::current(&self.gateway, snapshot, target.owner, name).await?;
+        if target.owner.kind() != EntityKind::Patient {
+            return Ok(resource.filter(is_public));
+        }
+        Ok(resource.map(|one| others::remove(one, &|id| self.gateway.patient(id) == *target.owner)))
+    }
+
+    /// The context keys of a resource.
+    fn context(&self, resource: &Value, target: &Target<'_>) -> Result<String, SubmitError> {
+        let Some(whereabouts) = &target.touched.whereabouts else { return Ok(String::new()) };
+        if target.resource.resource_type != OBSERVATION {
+            return Ok(context::of_resource(&self.names, resource));
+        }
+        if let Some(known) = target.touched.contexts.get(&target.resource.id) {
+            return Ok(known.clone());
+        }
+        let values = self.facts(resource.clone(), updated_at(resource)?)?.observations;
+        let first = values.first().map(|value| context::of_value(&self.names, whereabouts, value));
+        Ok(first.unwrap_or_default())
+    }
+
+    /// Adds the rows of a Group that is stored outside the records, and its labels.
+    async fn group_rows(
+        &self,
+        snapshot: &dyn Snapshot,
+        target: &Target<'_>,
+        changes: &mut Changes,
+    ) -> Result<Vec<Rejection>, LakeError> {
+        let Target { row_key, order, version, .. } = *target;
+        let name = (GROUP, target.resource.id.as_str());
+        let group = resources::current(&self.gateway, snapshot, target.owner, name).await?;
+        let labels = match &group {
+            Some(group) => security_labels(group),
+            // Earlier versions of the lake still have its rows.
+            None => {
+                let last = resources::latest_content(&self.gateway, snapshot, name).await?;
+                security_labels(&last.unwrap_or_default())
+            }
+        };
+        let access = changes.entry(PATIENT_ACCESS.to_owned()).or_default();
+        if labels.is_empty() {
+            access.gone.push((row_key, order));
+        } else {
+            let (day, patient) = (Day::default(), Arc::from(""));
+            let cells = index::group_cells(labels, version);
+            access.rows.push(Row { day, key: row_key, order, patient, cells });
+        }
+        let group = self.split(snapshot, group.unwrap_or_default()).await?;
+        let views = self.views.iter().filter(|view| view.resource() == GROUP);
+        Ok(views.filter_map(|view| view_rows(view, group.parts(), (target, ""), changes)).collect())
+    }
+
+    /// What FHIR extraction yields for a stored resource.
+    fn facts(&self, resource: Value, received_at: Timestamp) -> Result<FhirFacts, SubmitError> {
         let context = ExtractContext {
-            tenant: target.owner.tenant().clone(),
+            tenant: self.gateway.tenant.clone(),
             source: SourceId::new(""),
             message: MessageDigest::default(),
             received_at,
         };
-        let facts = extract(&Resource::from_value(resource).map_err(|_| damaged())?, &context);
+        let damaged = |_| SubmitError::Damaged { place: "resource body".to_owned() };
+        Ok(extract(&Resource::from_value(resource).map_err(damaged)?, &context))
+    }
+
+    /// The rows of an Observation that has no patient: at least one.
+    fn value_rows(&self, resource: Value, target: &Target<'_>) -> Result<Vec<Row>, SubmitError> {
+        let received_at = updated_at(&resource)?;
+        let facts = self.facts(resource, received_at)?;
         let rows = facts.observations.iter().map(|one| {
             let mut cells = observation_cells(&self.names, (one, received_at), None, None);
             cells.push(Cell::Whole(target.version));
@@ -200,39 +311,41 @@ impl Harvester {
         });
         Ok(rows.collect())
     }
+}
 
-    /// Adds the rows of a resource in one view. Returns the reason if they are incomplete.
-    fn view_rows(
-        &self,
-        view: &ViewTable,
-        resource: Option<&Value>,
-        target: &Target<'_>,
-        changes: &mut Changes,
-    ) -> Option<String> {
-        let Target { row_key, order, day, version, .. } = *target;
-        let (rows, reason) = match resource.map(|resource| view.convert(resource)) {
-            Some(Ok((rows, column))) => {
-                (rows, column.map(|name| format!("a value does not fit the type of column {name}")))
+fn updated_at(resource: &Value) -> Result<Timestamp, SubmitError> {
+    let updated = resource.pointer("/meta/lastUpdated").and_then(Value::as_str);
+    let damaged = || SubmitError::Damaged { place: "resource body".to_owned() };
+    updated.and_then(instant).ok_or_else(damaged)
+}
+
+/// Replaces the rows of a resource in one view by those of its parts, each with the key of its
+/// patient. Returns the reason if they are incomplete.
+fn view_rows<'a>(
+    view: &ViewTable,
+    parts: impl Iterator<Item = (&'a Arc<str>, impl Borrow<Value>)>,
+    (target, context): (&Target<'_>, &str),
+    changes: &mut Changes,
+) -> Option<Rejection> {
+    let Target { row_key, order, day, version, .. } = *target;
+    let change = changes.entry(view.shape.name.clone()).or_default();
+    change.moved.insert(row_key);
+    let (before, mut reason) = (change.rows.len(), None);
+    for (patient, part) in parts {
+        match view.convert(part.borrow()) {
+            Ok((rows, column)) => {
+                let unfit = |name| format!("a value does not fit the type of column {name}");
+                reason = reason.or_else(|| column.map(unfit));
+                change.rows.extend(rows.into_iter().map(|mut cells| {
+                    cells.extend([Cell::Whole(version), Cell::text(context)]);
+                    Row { day, key: row_key, order, patient: Arc::clone(patient), cells }
+                }));
             }
-            Some(Err(error)) => (Vec::new(), Some(error.to_string())),
-            None => (Vec::new(), None),
-        };
-        let change = changes.entry(view.shape.name.clone()).or_default();
-        change.moved.insert(row_key);
-        if rows.is_empty() {
-            change.gone.push((row_key, order));
+            Err(error) => reason = Some(error.to_string()),
         }
-        let tenant = target.owner.tenant().as_str();
-        let named = view.shape.columns.iter().position(|column| column.name == PATIENT_ID);
-        change.rows.extend(rows.into_iter().map(|mut cells| {
-            // A member of a group is told under their own key, whoever has the group.
-            let patient = match named.and_then(|at| cells.get(at)) {
-                Some(Cell::Text(id)) if target.patient.is_empty() => self.names.key(&[tenant, id]),
-                _ => Arc::clone(target.patient),
-            };
-            cells.push(Cell::Whole(version));
-            Row { day, key: row_key, order, patient, cells }
-        }));
-        reason
     }
+    if change.rows.len() == before {
+        change.gone.push((row_key, order));
+    }
+    reason.map(|reason| Rejection::new(&view.shape.name, Source::Resource, reason))
 }

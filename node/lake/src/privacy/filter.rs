@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::Protection;
 use crate::error::LakeError;
 use crate::harvest::Names;
-use crate::shape::{PATIENT_KEY, ROW_KEY};
+use crate::shape::{CONTEXT_KEYS, PATIENT_KEY, ROW_KEY};
 
 const OBSERVATION_ID: &str = "observation_id";
 const ENCOUNTER_KEY: &str = "encounter_key";
@@ -27,8 +27,8 @@ pub struct Parts {
     pub rows: BTreeSet<i64>,
     /// Values of `observation_id`.
     pub observations: BTreeSet<String>,
-    /// Values of `encounter_key`. The values measured during a stay name its ward.
-    pub stays: BTreeSet<String>,
+    /// Values of `encounter_key`, and entries of `_context_keys`.
+    pub contexts: BTreeSet<String>,
 }
 
 /// What is withheld of one record.
@@ -57,6 +57,7 @@ impl Restriction {
         for ResourceKey { resource_type, id } in keys {
             let owner = EntityKind::Patient.name();
             parts.rows.insert(names.owned_row(patient, &[owner, resource_type, id]));
+            parts.contexts.insert(names.context(resource_type, id).to_string());
             match resource_type.as_str() {
                 "Patient" => return Some(Self::All),
                 "Observation" => {
@@ -67,11 +68,17 @@ impl Restriction {
                 _ => {}
             }
         }
+        // A stay can have another name than the Encounter resources that describe it.
+        let mut stays = encounters.clone();
         for (id, stay) in &state.encounters {
             let mut resources = stay.movements.iter().filter_map(encounter_resource);
             if withheld.hides_stay(id) || resources.any(|one| encounters.contains(one)) {
-                parts.stays.insert(names.encounter(patient, id.as_str()).to_string());
+                stays.insert(id.as_str());
             }
+        }
+        for id in stays {
+            let keys = [names.encounter(patient, id), names.context("Encounter", id)];
+            parts.contexts.extend(keys.map(|key| key.to_string()));
         }
         Some(Self::Parts(parts))
     }
@@ -85,28 +92,36 @@ pub struct RowFilter {
     pub only: Option<BTreeSet<String>>,
     /// The patients of whom something is withheld.
     pub restrictions: BTreeMap<String, Restriction>,
+    /// Values of `row_key` that are withheld whoever their patient is: those of labelled Groups.
+    pub withheld_rows: BTreeSet<i64>,
     /// Whether the purpose of use needs no identities.
     pub hides_identity: bool,
 }
 
 impl RowFilter {
     /// The columns that [`RowFilter::mask`] needs, as far as a table has them.
-    pub const COLUMNS: [&str; 4] = [ROW_KEY, PATIENT_KEY, OBSERVATION_ID, ENCOUNTER_KEY];
+    pub const COLUMNS: [&str; 5] =
+        [ROW_KEY, PATIENT_KEY, OBSERVATION_ID, ENCOUNTER_KEY, CONTEXT_KEYS];
 
     /// Whether any row of a table may be withheld.
     #[must_use]
     pub fn affects(&self, protection: Protection) -> bool {
-        protection.is_per_patient() && (self.only.is_some() || !self.restrictions.is_empty())
+        protection.is_per_patient()
+            && (self.only.is_some()
+                || !self.restrictions.is_empty()
+                || !self.withheld_rows.is_empty())
     }
 
-    /// Extends a restriction of one record to all records of the same person.
-    pub(crate) fn extend_to(&mut self, records: &[&str], is_hidden: bool) {
-        for record in records {
-            let known = self.restrictions.entry((*record).to_owned());
-            let known = known.or_insert_with(|| Restriction::Parts(Parts::default()));
-            if is_hidden {
-                *known = Restriction::All;
+    /// Adds to the restriction of a record.
+    pub(crate) fn restrict(&mut self, record: &str, restriction: Restriction) {
+        let known = self.restrictions.entry(record.to_owned());
+        match (known.or_insert_with(|| Restriction::Parts(Parts::default())), restriction) {
+            (Restriction::Parts(known), Restriction::Parts(parts)) => {
+                known.rows.extend(parts.rows);
+                known.observations.extend(parts.observations);
+                known.contexts.extend(parts.contexts);
             }
+            (known, _) => *known = Restriction::All,
         }
     }
 
@@ -133,8 +148,8 @@ impl RowFilter {
             column.as_string_view_opt().is_some() || column.as_string_opt::<i32>().is_some()
         });
         let patients = patients.ok_or_else(missing)?;
-        let (observations, stays) =
-            (rows.column_by_name(OBSERVATION_ID), rows.column_by_name(ENCOUNTER_KEY));
+        let [observations, stays, contexts] =
+            [OBSERVATION_ID, ENCOUNTER_KEY, CONTEXT_KEYS].map(|name| rows.column_by_name(name));
         let is_in = |column: Option<&ArrayRef>, at, set: &BTreeSet<String>| {
             column.and_then(|column| text(column, at)).is_some_and(|value| set.contains(value))
         };
@@ -147,13 +162,16 @@ impl RowFilter {
                 last.insert(known.unwrap_or_else(|| (patient, self.restriction(patient)))).1
             });
             shown.push(match restriction {
+                _ if self.withheld_rows.contains(&keys.value(at)) => false,
                 None => true,
                 Some(Restriction::All) => false,
                 Some(Restriction::Parts(parts)) => {
+                    let context = contexts.and_then(|column| text(column, at)).unwrap_or_default();
                     protection != Protection::Record
                         && !parts.rows.contains(&keys.value(at))
                         && !is_in(observations, at, &parts.observations)
-                        && !is_in(stays, at, &parts.stays)
+                        && !is_in(stays, at, &parts.contexts)
+                        && !context.split(' ').any(|key| parts.contexts.contains(key))
                 }
             });
         }

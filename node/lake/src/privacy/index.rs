@@ -1,5 +1,6 @@
 //! The table `patient_access`: for each record, what the access decision depends on. Records
-//! without consents and labels are decided once per set of facilities, the others one by one.
+//! without consents and labels are decided once per set of facilities, the others one by one. A
+//! row without a patient has the labels of the Group with the same `row_key`.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,17 +18,17 @@ use schema_types::time::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Protection, Restriction, RowFilter};
+use super::{Parts, Protection, Restriction, RowFilter};
 use crate::delta::{TableState, read_state};
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::harvest::Names;
 use crate::parquet_file;
 use crate::position::check_complete;
-use crate::read::text;
+use crate::read::{text, whole};
 use crate::rows::Cell;
 use crate::shape::ColumnKind::{Text, Whole};
-use crate::shape::{PATIENT_KEY, Period, Shape};
+use crate::shape::{PATIENT_KEY, Period, ROW_KEY, Shape};
 use crate::tables::PRIVACY;
 
 /// The name of the table.
@@ -89,8 +90,15 @@ pub(crate) fn cells(
     ])
 }
 
+/// The cells of a labelled Group that is stored outside the records.
+pub(crate) fn group_cells(labels: Vec<String>, version: i64) -> Vec<Cell> {
+    let labels = Cell::text(serde_json::Value::from(labels).to_string());
+    vec![Cell::Empty, Cell::Empty, Cell::Empty, labels, Cell::Whole(version)]
+}
+
 /// A row of the table.
 pub(crate) struct Entry<'a> {
+    row_key: i64,
     pub(crate) key: &'a str,
     pub(crate) id: &'a str,
     /// A key of [`Index::facilities`].
@@ -116,6 +124,8 @@ pub(crate) struct Index {
     /// The distinct sets of facilities, by their text in the table.
     pub(crate) facilities: BTreeMap<String, Vec<String>>,
     pub(crate) marked: Vec<MarkedRecord>,
+    /// For each label, the row keys of the Groups outside the records that have it.
+    pub(crate) groups: BTreeMap<String, Vec<i64>>,
     /// Merges, in both directions.
     merges: BTreeMap<String, Vec<String>>,
 }
@@ -140,7 +150,14 @@ impl Index {
         }
         let (mut facilities, mut marked) = (BTreeMap::new(), Vec::new());
         let mut merges: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut groups: BTreeMap<String, Vec<i64>> = BTreeMap::new();
         scan((&files, &state), |entry| {
+            if entry.key.is_empty() {
+                for label in parse::<Vec<String>>(entry.marks)? {
+                    groups.entry(label).or_default().push(entry.row_key);
+                }
+                return Ok(());
+            }
             if !facilities.contains_key(entry.facilities) {
                 facilities.insert(entry.facilities.to_owned(), parse(entry.facilities)?);
             }
@@ -155,7 +172,7 @@ impl Index {
             }
             Ok(())
         })?;
-        let mut index = Self { files, state, facilities, marked, merges };
+        let mut index = Self { files, state, facilities, marked, groups, merges };
         let partners = index.unmarked_partners()?;
         index.marked.extend(partners);
         Ok(Arc::new(index))
@@ -177,10 +194,12 @@ impl Index {
         Ok(partners)
     }
 
-    /// Visits every row.
+    /// Visits the row of every record.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Entry<'_>)) -> Result<(), LakeError> {
         scan((&self.files, &self.state), |entry| {
-            visit(entry);
+            if !entry.key.is_empty() {
+                visit(entry);
+            }
             Ok(())
         })
     }
@@ -196,12 +215,18 @@ impl Index {
     }
 
     /// Adds the restriction of a record to a filter, for every record of the same person.
-    fn restrict(&self, filter: &mut RowFilter, key: &str, restriction: Restriction) {
-        let is_hidden = restriction == Restriction::All;
-        if filter.restrictions.get(key) != Some(&Restriction::All) {
-            filter.restrictions.insert(key.to_owned(), restriction);
+    pub(crate) fn restrict(&self, filter: &mut RowFilter, key: &str, restriction: Restriction) {
+        for other in self.person(key).into_iter().filter(|other| *other != key) {
+            let shared = match &restriction {
+                Restriction::All => Restriction::All,
+                Restriction::Parts(parts) => Restriction::Parts(Parts {
+                    contexts: parts.contexts.clone(),
+                    ..Parts::default()
+                }),
+            };
+            filter.restrict(other, shared);
         }
-        filter.extend_to(&self.person(key), is_hidden);
+        filter.restrict(key, restriction);
     }
 }
 
@@ -210,13 +235,15 @@ fn scan(
     mut visit: impl FnMut(&Entry<'_>) -> Result<(), LakeError>,
 ) -> Result<(), LakeError> {
     let columns = [PATIENT_KEY, "patient_id", "facilities", "merged_into_key", "marks"];
+    let read = [&[ROW_KEY][..], &columns].concat();
     for path in state.files.keys() {
         let missing = || LakeError::damaged(PATIENT_ACCESS, "a file is missing");
-        for rows in parquet_file::read(files.get(path)?.ok_or_else(missing)?, Some(&columns))? {
+        for rows in parquet_file::read(files.get(path)?.ok_or_else(missing)?, Some(&read))? {
             for at in 0..rows.num_rows() {
                 let [key, id, facilities, merged_into, marks] =
                     columns.map(|column| text(&rows, column, at));
-                visit(&Entry { key, id, facilities, merged_into, marks })?;
+                let row_key = whole(&rows, ROW_KEY, at).unwrap_or_default();
+                visit(&Entry { row_key, key, id, facilities, merged_into, marks })?;
             }
         }
     }
@@ -230,7 +257,8 @@ fn scan(
 /// [`LakeError`] when the table cannot be read.
 pub fn research_filter(lake: &Files, now: Timestamp) -> Result<RowFilter, LakeError> {
     let index = Index::read(lake, None)?;
-    let mut filter = RowFilter { hides_identity: true, ..RowFilter::default() };
+    let withheld_rows = index.groups.values().flatten().copied().collect();
+    let mut filter = RowFilter { withheld_rows, hides_identity: true, ..RowFilter::default() };
     for MarkedRecord { key, marks, .. } in &index.marked {
         let mut roles = vec![RESEARCHER.to_owned()];
         refused_actors(&marks.consents, false, &mut roles);

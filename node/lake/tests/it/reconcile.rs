@@ -174,7 +174,9 @@ async fn observations_without_a_patient_have_rows_that_follow_the_resource() {
     let world = World::new().await;
     let ids = |table| world.column(table, "observation_id");
     world.put([patient("a"), observation("room", "subject", "Location/l")]).await;
-    world.put([observation("none", "specimen", "Specimen/s")]).await;
+    let mut none = observation("none", "subject", "");
+    none.as_object_mut().unwrap().shift_remove("subject");
+    world.put([none, observation("sample", "specimen", "Specimen/s")]).await;
     world.put([observation("sensor", "device", "Device/d")]).await;
     world.harvest().await;
     assert_eq!(ids("observation"), ["none", "room"]);

@@ -1,9 +1,12 @@
 //! Suppresses a sum, mean or other statistic if it differs from one that the caller already has by
 //! the values of too few people, because their difference would reveal those values.
 //!
-//! Each statistic gets a sketch of its input. A person belongs to one bucket in each half of the
+//! Each statistic gets sketches of its input. A person belongs to one bucket in each half of the
 //! sketch, and a bucket is the sum of the hashes of its people's values. Two inputs that differ in
 //! `n` people therefore differ in at most `n` buckets of each half.
+//!
+//! One sketch hashes each value. The other is linear in the values, so it does not change when a
+//! subquery adds up the values of each person first.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
@@ -17,22 +20,34 @@ use crate::limits::{HISTORIES_MAX, HISTORY_STATISTICS_MAX};
 const HALF: usize = 64;
 /// Characters of a bucket in the text of a sketch: its index and its sum, in hexadecimal.
 const BUCKET_CHARS: usize = 6;
+/// Buckets are sums modulo this prime.
+const MODULUS: u16 = 65_521;
+/// The linear sketch rounds values to six decimal places.
+const SCALE: f64 = 1e6;
 
-/// The input of a statistic.
+fn residue(number: u32) -> u16 {
+    u16::try_from(number % u32::from(MODULUS)).unwrap_or_default()
+}
+
+fn sum(a: u16, b: u16) -> u16 {
+    residue(u32::from(a) + u32::from(b))
+}
+
+/// A residue from a hash, never 0.
+fn nonzero(hasher: &DefaultHasher) -> u16 {
+    let [.., low, high] = hasher.finish().to_le_bytes();
+    1 + u16::from_le_bytes([low, high]) % (MODULUS - 1)
+}
+
+/// One view of the input of a statistic.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Sketch([u16; 2 * HALF]);
 
 impl Sketch {
-    pub(super) const EMPTY: Self = Self([0; 2 * HALF]);
-
-    pub(super) fn parse(text: &str) -> Self {
-        let mut sketch = Self::EMPTY;
-        sketch.merge(text);
-        sketch
-    }
+    const EMPTY: Self = Self([0; 2 * HALF]);
 
     fn plus(&self, other: &Self) -> Self {
-        Self(std::array::from_fn(|at| self.0[at].wrapping_add(other.0[at])))
+        Self(std::array::from_fn(|at| sum(self.0[at], other.0[at])))
     }
 
     /// One bit for each bucket of the first half that is not empty.
@@ -40,30 +55,19 @@ impl Sketch {
         self.0[..HALF].iter().fold(0, |bits, sum| bits << 1 | u64::from(*sum != 0))
     }
 
-    /// Whether the inputs overlap, and differ in fewer than `people_min` people.
-    fn is_near(&self, other: &Self, people_min: usize) -> bool {
-        let is_near = |(ours, theirs): (&[u16], &[u16])| {
+    /// Whether the inputs differ in fewer than `people_min` people.
+    fn differs_little(&self, other: &Self, people_min: usize) -> bool {
+        self.0.chunks(HALF).zip(other.0.chunks(HALF)).all(|(ours, theirs)| {
             let differing = ours.iter().zip(theirs).filter(|(a, b)| a != b);
             differing.take(people_min).count() < people_min
-        };
-        self.0.chunks(HALF).zip(other.0.chunks(HALF)).all(is_near)
+        })
+    }
+
+    /// Whether the inputs overlap, and differ in some but fewer than `people_min` people.
+    fn is_near(&self, other: &Self, people_min: usize) -> bool {
+        self.differs_little(other, people_min)
             && self != other
             && self.0.iter().zip(&other.0).any(|(a, b)| a == b && *a != 0)
-    }
-}
-
-impl Fold for Sketch {
-    const NAME: &'static str = "input_sketch";
-
-    fn add(&mut self, person: &str, value: f64) {
-        let mut hasher = DefaultHasher::new();
-        person.hash(&mut hasher);
-        let [first, second, ..] = hasher.finish().to_le_bytes();
-        value.to_bits().hash(&mut hasher);
-        let [low, high, ..] = hasher.finish().to_le_bytes();
-        for at in [usize::from(first) % HALF, HALF + usize::from(second) % HALF] {
-            self.0[at] = self.0[at].wrapping_add(u16::from_le_bytes([low | 1, high]));
-        }
     }
 
     fn merge(&mut self, text: &str) {
@@ -71,9 +75,9 @@ impl Fold for Sketch {
             let at = usize::from_str_radix(text.get(start..start + 2)?, 16).ok()?;
             Some((at, u16::from_str_radix(text.get(start + 2..start + BUCKET_CHARS)?, 16).ok()?))
         };
-        for (at, sum) in (0..text.len()).step_by(BUCKET_CHARS).filter_map(bucket) {
+        for (at, more) in (0..text.len()).step_by(BUCKET_CHARS).filter_map(bucket) {
             if let Some(known) = self.0.get_mut(at) {
-                *known = known.wrapping_add(sum);
+                *known = sum(*known, more);
             }
         }
     }
@@ -84,6 +88,57 @@ impl Fold for Sketch {
             let _infallible = write!(text, "{at:02x}{sum:04x}");
             text
         })
+    }
+}
+
+/// The input of a statistic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Input {
+    values: Sketch,
+    linear: Sketch,
+}
+
+impl Input {
+    pub(super) const EMPTY: Self = Self { values: Sketch::EMPTY, linear: Sketch::EMPTY };
+
+    /// The sketches in the result of [`Fold::text`].
+    pub(super) fn sketches(text: &str, people_min: usize) -> [Sketch; 2] {
+        let mut input = Self::EMPTY;
+        input.merge(text);
+        // The linear sketch omits zeros, so a large group with few other values would look small.
+        if input.linear.differs_little(&Sketch::EMPTY, people_min) {
+            input.linear = Sketch::EMPTY;
+        }
+        [input.values, input.linear]
+    }
+}
+
+impl Fold for Input {
+    const NAME: &'static str = "input_sketch";
+
+    fn add(&mut self, person: &str, value: f64) {
+        let mut hasher = DefaultHasher::new();
+        person.hash(&mut hasher);
+        let [first, second, ..] = hasher.finish().to_le_bytes();
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a residue")]
+        let amount = (value * SCALE).round().rem_euclid(f64::from(MODULUS)) as u32;
+        let linear = residue(amount * u32::from(nonzero(&hasher)));
+        value.to_bits().hash(&mut hasher);
+        let hash = nonzero(&hasher);
+        for at in [usize::from(first) % HALF, HALF + usize::from(second) % HALF] {
+            self.values.0[at] = sum(self.values.0[at], hash);
+            self.linear.0[at] = sum(self.linear.0[at], linear);
+        }
+    }
+
+    fn merge(&mut self, text: &str) {
+        let (values, linear) = text.split_once(' ').unwrap_or_default();
+        self.values.merge(values);
+        self.linear.merge(linear);
+    }
+
+    fn text(&self) -> String {
+        format!("{} {}", self.values.text(), self.linear.text())
     }
 
     fn bytes(&self) -> usize {
@@ -107,7 +162,7 @@ impl History {
     pub(super) fn remember(&mut self, sketch: &Sketch) {
         let entry = (sketch.occupied(), sketch.clone());
         if entry.0 != 0 && !self.0.contains(&entry) {
-            if self.0.len() >= HISTORY_STATISTICS_MAX {
+            if self.0.len() >= 2 * HISTORY_STATISTICS_MAX {
                 self.0.pop_front();
             }
             self.0.push_back(entry);

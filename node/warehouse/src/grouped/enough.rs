@@ -11,7 +11,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDFImpl, Signature, Volatility,
 };
 
-use super::differences::{History, Sketch};
+use super::differences::{History, Input, Sketch};
 
 /// Whether a group may be shown. The first argument is the number of its people, which must be
 /// large enough. Other numbers must be large enough or 0, and the history must admit the sketches.
@@ -82,7 +82,8 @@ impl ScalarUDFImpl for EnoughPeople {
         let mut totals = self.totals.lock().unwrap_or_else(PoisonError::into_inner);
         let people_min = usize::try_from(self.people_min).unwrap_or(usize::MAX);
         let mut is_admitted = |at: usize| {
-            let group = sketches.iter().map(|one| Sketch::parse(one.as_string_view().value(at)));
+            let texts = sketches.iter().map(|one| one.as_string_view().value(at));
+            let group = texts.flat_map(|text| Input::sketches(text, people_min));
             history.admit(&group.collect::<Vec<_>>(), &mut totals, people_min)
         };
         let kept: BooleanArray =

@@ -6,6 +6,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
+use node_lake::shape::CONTEXT_KEYS;
 
 /// What is known of a column.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -29,6 +30,7 @@ impl Facts {
     /// Of a column of the lake.
     pub(super) fn named(name: &str) -> Self {
         let is_key = name.ends_with("_key")
+            || name == CONTEXT_KEYS
             || name == "id"
             || (name.ends_with("_id") && !name.ends_with("_concept_id"));
         Self {

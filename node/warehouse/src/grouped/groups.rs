@@ -11,7 +11,7 @@ use datafusion::logical_expr::logical_plan::{Aggregate, Filter, LogicalPlan, Pro
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, when};
 
-use super::differences::Sketch;
+use super::differences::Input;
 use super::enough::EnoughPeople;
 use super::facts::{Facts, Part};
 use super::{Groups, ONLY_GROUPS, columns_of, refused};
@@ -127,7 +127,10 @@ fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let call = call(value)?;
     let (name, given) = (call.func.name(), &call.params);
     let is_count = COUNTS.contains(&name);
-    if !is_count && (!MIXES.contains(&name) || given.distinct) {
+    if given.distinct && MIXES.contains(&name) {
+        return Err(refused(&format!("{name} cannot take DISTINCT for this purpose of use")));
+    }
+    if !is_count && !MIXES.contains(&name) {
         let reason = format!(
             "{name} can show the value of one person: use count, sum, avg, median \
                               or stddev for this purpose of use"
@@ -167,7 +170,7 @@ fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     }
     let mixed = given.args.iter().filter(|_| !is_count).flat_map(Expr::column_refs);
     for column in mixed.collect::<BTreeSet<_>>() {
-        checks.push(fold::call(Sketch::EMPTY, vec![behind.clone(), Expr::Column(column.clone())]));
+        checks.push(fold::call(Input::EMPTY, vec![behind.clone(), Expr::Column(column.clone())]));
     }
     Ok(checks)
 }

@@ -248,6 +248,11 @@ async fn research_omits_opt_outs_and_labels() {
     let coverage = json!({ "query": "SELECT count(*) FROM view_coverage" });
     assert_eq!(hospital.send(("rita", "HRESCH"), "/api/v1/sql", &coverage).await.0, 403);
     assert_eq!(hospital.trails().await, [0; 8]);
+    let (_, listed) = hospital.send(("rita", "HRESCH"), "/api/v1/sql/tables", &Value::Null).await;
+    for table in listed["tables"].as_array().unwrap() {
+        let query = format!("SELECT count(*) FROM {}", table["name"].as_str().unwrap());
+        hospital.rows(("rita", "HRESCH"), &query).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -353,4 +358,66 @@ async fn a_cohort_shows_only_what_its_query_would() {
     }
     let members = "SELECT patient_id FROM view_group_member ORDER BY 1";
     assert_eq!(hospital.rows(("rex", "TREAT"), members).await, json!([["p3"]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_members_of_a_labelled_group_need_the_role() {
+    let node = filled().await;
+    let group = |id: &str| {
+        json!({ "resourceType": "Group", "id": id, "type": "person", "actual": true,
+            "member": [{ "entity": subject("p3") }, { "entity": subject("p4") }] })
+    };
+    store(&node, &[group("open"), labelled(group("closed"), "R"), labelled(group("gone"), "R")])
+        .await;
+    let query = "SELECT id, count(*) FROM view_group_member GROUP BY 1 ORDER BY 1";
+    let (_, before) = node.sql("TREAT", query).await;
+    assert!(node.send(("DELETE", "/fhir/Group/gone"), "TREAT", &Value::Null).await.0 < 300);
+    let hospital = Hospital::secure(node);
+    for purpose in ["TREAT", "HOPERAT"] {
+        assert_eq!(hospital.rows(("dana", purpose), query).await, json!([["open", 2]]));
+        let all = json!([["closed", 2], ["open", 2]]);
+        assert_eq!(hospital.rows(("lena", purpose), query).await, all);
+    }
+    let earlier = json!({ "query": query, "version": before["version"] });
+    let (_, answer) = hospital.send(("dana", "TREAT"), "/api/v1/sql", &earlier).await;
+    assert_eq!(answer["rows"], json!([["open", 2]]), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_labelled_stay_withholds_the_same_in_every_table() {
+    let node = filled().await;
+    let stay = json!({ "resourceType": "Encounter", "id": "e", "status": "finished",
+        "class": { "code": "IMP" }, "subject": subject("p3"),
+        "location": [{ "location": { "reference": "Location/ward" } }],
+        "serviceProvider": { "reference": "Organization/NORTH" },
+        "period": { "start": "2026-03-01T00:00:00Z", "end": "2026-03-05T00:00:00Z" } });
+    let [mut named, mut during, mut merged] = [("named", "p3"), ("during", "p3"), ("merged", "p4")]
+        .map(|(id, of)| result(id, of, ("4548-4", 31)));
+    let reference = json!({ "reference": "Encounter/e" });
+    (named["encounter"], merged["encounter"]) = (reference.clone(), reference.clone());
+    during["effectiveDateTime"] = json!("2026-03-02T00:00:00Z");
+    let found = json!({ "resourceType": "Condition", "id": "found", "subject": subject("p3"),
+        "code": { "coding": [{ "system": "http://snomed.info/sct", "code": "75544000" }] },
+        "encounter": reference });
+    store(&node, &[stay.clone(), named, during, merged, found]).await;
+    let merge = json!({ "retired": "p3" });
+    assert_eq!(node.send(("POST", "/api/v1/patients/p4/merge"), "TREAT", &merge).await.0, 200);
+    node.sql("TREAT", "SELECT 1").await;
+    store(&node, &[labelled(stay, "R")]).await;
+    let hospital = Hospital::secure(node);
+    for (rows, count) in [
+        ("encounter", 1),
+        ("stay", 1),
+        ("omop_visit_occurrence", 1),
+        ("observation WHERE value = 31", 3),
+        ("omop_measurement WHERE value_as_number = 31", 3),
+        ("view_condition WHERE id = 'found'", 1),
+        ("omop_condition_occurrence WHERE condition_source_value LIKE '%75544000%'", 1),
+    ] {
+        let query = format!("SELECT count(*) FROM {rows}");
+        assert_eq!(hospital.rows(("lena", "TREAT"), &query).await, json!([[count]]), "{query}");
+        assert_eq!(hospital.rows(("dana", "TREAT"), &query).await, json!([[0]]), "{query}");
+    }
+    let weights = "SELECT count(*) FROM observation WHERE code = '29463-7'";
+    assert_eq!(hospital.rows(("dana", "TREAT"), weights).await, json!([[8]]));
 }

@@ -182,3 +182,30 @@ async fn a_difference_between_queries_reveals_nobody() {
     assert!(is_shown("ada", stays, None).await, "other values of the same people");
     assert!(is_shown("eve", most, None).await);
 }
+
+#[tokio::test]
+async fn a_subquery_for_each_person_does_not_disguise_a_difference() {
+    let lake = filled();
+    let per_person = |function: &str| {
+        format!(
+            "SELECT sum(a) FROM (SELECT patient_key, {function}(value) AS a, max(value) AS top \
+             FROM observation GROUP BY 1)"
+        )
+    };
+    let total = "SELECT sum(value) FROM observation".to_owned();
+    for (all, function) in [(total, "sum"), (per_person("max"), "max")] {
+        let engine = Engine::open(lake.path(), 256, 2).unwrap();
+        let is_shown = async |query: &str| {
+            let asked = Question { people_a_group_min: Some(5), ..question(query) };
+            !engine.ask(&asked).await.unwrap().rows.is_empty()
+        };
+        assert!(is_shown(&all).await, "{function}");
+        assert!(
+            !is_shown(&format!("{} WHERE top < 100", per_person(function))).await,
+            "{function}"
+        );
+        assert!(is_shown(&per_person(function)).await, "{function}");
+    }
+    let distinct = research(&lake, "SELECT sum(DISTINCT value) FROM observation").await;
+    assert!(distinct.unwrap_err().to_string().contains("cannot take DISTINCT"));
+}

@@ -92,7 +92,7 @@ impl Node {
         (status, serde_json::from_slice(&bytes).unwrap_or_default())
     }
 
-    async fn sql(&self, purpose: &str, query: &str) -> (u16, Value) {
+    pub(crate) async fn sql(&self, purpose: &str, query: &str) -> (u16, Value) {
         self.send(("POST", "/api/v1/sql"), purpose, &json!({ "query": query })).await
     }
 

@@ -16,7 +16,7 @@ use crate::harvest::patient::Changes;
 use crate::read::{text, whole};
 use crate::rejected::{CODE, LAKE_ERROR, SOURCE, Source};
 use crate::rows;
-use crate::shape::{ROW_KEY, Shape};
+use crate::shape::{CONTEXT_KEYS, ROW_KEY, Shape};
 use crate::tables::{LAKE_SNAPSHOT, NOT_DERIVED};
 
 /// Whether the rows of a table are derived from the journals of entities.
@@ -27,7 +27,7 @@ pub(super) fn is_compared(table: &str) -> bool {
 /// Whether a column is compared. The others record what was known when the row was written.
 fn is_deterministic(table: &str, column: &str) -> bool {
     match (table, column) {
-        (_, "committed_version" | "_version")
+        (_, "committed_version" | "_version" | CONTEXT_KEYS)
         | ("observation", "encounter_key" | "facility" | "unit_of_care")
         | ("fact_score" | "fact_alert", "facility" | "unit") => false,
         ("raw_message", column) => column == "sha256",

@@ -16,7 +16,7 @@ use super::desk::{LakeDesk, is_nameless};
 use crate::error::LakeError;
 use crate::harvest::Names;
 use crate::privacy::index::Index;
-use crate::privacy::{Restriction, RowFilter};
+use crate::privacy::{Parts, Restriction, RowFilter};
 use crate::sql::limits::DECISIONS_AT_ONCE_MAX;
 
 /// The decisions for one caller at one version of the lake.
@@ -53,7 +53,8 @@ impl Decisions {
         let mut decisions = Self { access, index, permits: BTreeMap::new() };
         let only = decisions.by_facility(desk).await?;
         let hides_identity = is_nameless(caller);
-        let mut filter = RowFilter { only, hides_identity, ..RowFilter::default() };
+        let withheld_rows = decisions.withheld_groups();
+        let mut filter = RowFilter { only, withheld_rows, hides_identity, ..RowFilter::default() };
         Box::pin(decisions.by_record(desk, &mut filter)).await?;
         Ok((decisions, filter))
     }
@@ -78,6 +79,18 @@ impl Decisions {
         .await
     }
 
+    /// The row keys of the Groups with a label that the policies withhold from the caller, at any
+    /// of the facilities whose patients the caller may see.
+    fn withheld_groups(&self) -> BTreeSet<i64> {
+        let Self { access, index, .. } = self;
+        let is_shown = |label: &str| {
+            let mut sets = index.facilities.values().filter(|set| access.allows(set));
+            access.allows_label(label) && sets.all(|set| access.allows_label_at(set, label))
+        };
+        let withheld = index.groups.iter().filter(|(label, _)| !is_shown(label));
+        withheld.flat_map(|(_, rows)| rows).copied().collect()
+    }
+
     /// Decides for each record with a consent or a label, by its current state.
     async fn by_record(&mut self, desk: &LakeDesk, filter: &mut RowFilter) -> Result<(), ApiError> {
         let Self { access, index, permits } = self;
@@ -85,6 +98,9 @@ impl Decisions {
             return Ok(());
         }
         let (gateway, index): (_, &Index) = (&desk.gateway, &**index);
+        // A patient's consent can withhold a label that the policies allow.
+        let mut groups: Vec<(&String, &Vec<i64>)> = index.groups.iter().collect();
+        groups.retain(|(_, rows)| rows.iter().any(|row| !filter.withheld_rows.contains(row)));
         let names = Names::of(gateway).await?;
         let snapshot = &RenewedSnapshot::begin(&gateway.runtime).await?;
         let load = |at: usize| async move {
@@ -98,14 +114,23 @@ impl Decisions {
         while let Some(loaded) = records.next().await {
             let (at, known) = loaded?;
             let (record, state) = (&index.marked[at], &known.state);
-            let Some(permit) = access.check(&gateway.patient(&record.id), state) else {
+            let patient = gateway.patient(&record.id);
+            let Some(permit) = access.check(&patient, state) else {
                 filter.restrictions.insert(record.key.clone(), Restriction::All);
                 continue;
             };
             let mut labels = permit.withheld_labels().to_vec();
             labels.retain(|label| Needless::labelled(label).is_none());
             if let Some(parts) = Restriction::of_labels((&names, &record.key), state, &labels) {
-                filter.restrictions.insert(record.key.clone(), parts);
+                index.restrict(filter, &record.key, parts);
+            }
+            let refused = groups
+                .iter()
+                .filter(|(label, _)| !access.allows_label_of((&patient, state), label));
+            let rows: BTreeSet<i64> = refused.flat_map(|(_, rows)| rows.iter().copied()).collect();
+            if !rows.is_empty() {
+                filter
+                    .restrict(&record.key, Restriction::Parts(Parts { rows, ..Parts::default() }));
             }
             if let Some(only) = &mut filter.only {
                 only.insert(record.key.clone());

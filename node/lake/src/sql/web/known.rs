@@ -20,7 +20,7 @@ const ROWS: [(&str, &str); 13] = [
     ("stay", "The time in one place of a stay"),
     ("person", "Each person for questions about populations, without a name"),
     ("observation", "A value, as sent and in the unit of its measure"),
-    ("device_observation", "A value of an Observation that names a device and no patient"),
+    ("device_observation", "A value from a device that was never associated with a patient"),
     ("fact_score", "A result of a score"),
     ("fact_alert", "An alert as it stands"),
     ("fact_census_hour", "A ward at a full hour"),
@@ -37,7 +37,9 @@ pub(super) async fn get_tables(State(desk): State<LakeDesk>, asked: RequestHead)
 
 async fn known(desk: &LakeDesk, asked: &RequestHead) -> Result<SqlTables, ApiError> {
     asked.only(&[])?;
-    let hidden = desk.hidden_areas(&asked.caller);
+    let mut hidden = desk.hidden_areas(&asked.caller);
+    // Measures read these tables for research, but a query cannot name them.
+    hidden.extend(is_nameless(&asked.caller).then(|| tables::POPULATION.to_owned()));
     let of_site = desk.places.views.clone();
     // Definitions of the site are files.
     let read = move || views::all(of_site.as_ref());
