@@ -60,7 +60,7 @@ impl Fixtures {
         });
         for (patient, variables) in stored {
             let uid = variables["study"].rsplit('.').next().unwrap();
-            all.scanner.aliases.insert(uid.into(), (patient, Kind::Image));
+            all.scanner.aliases.insert(uid.into(), (patient, Kind::Study));
             all.patients.insert(patient, variables);
         }
         let mut inspector = node.inspector(Patient::Plain, "TREAT");
@@ -256,8 +256,9 @@ fn variables(like: Patient, (prefix, number): (&str, usize)) -> Variables {
 
 /// Adds the consent or the label that distinguishes a patient.
 fn restrict(patient: Patient, resources: &mut Vec<Value>) {
-    let systems = "http://terminology.hl7.org/CodeSystem";
-    let coding = |system: &str, code: &str| json!([{ "system": format!("{systems}/{system}"), "code": code }]);
+    let url = "http://terminology.hl7.org/CodeSystem";
+    let coding =
+        |name: &str, code: &str| json!([{ "system": format!("{url}/{name}"), "code": code }]);
     let consent = |scope: &str, provision: Value| {
         json!({
             "resourceType": "Consent", "id": format!("consent-{}", patient as usize),
@@ -285,7 +286,11 @@ fn restrict(patient: Patient, resources: &mut Vec<Value>) {
             let result = resources.iter().find(is_result).unwrap().to_string();
             let mut secret: Value =
                 serde_json::from_str(&result.replace("hivresult", "hivsecret")).unwrap();
+
             secret["meta"] = json!({ "security": coding("v3-ActCode", "HIV") });
+            resources.push(secret.clone());
+            // A marker in a request is ignored in its response, so reads by id use this copy.
+            secret["id"] = json!(format!("labelled-{}", patient as usize));
             resources.push(secret);
         }
         Patient::Plain | Patient::South | Patient::Foreign | Patient::Erased => {}

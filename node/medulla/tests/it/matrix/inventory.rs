@@ -200,6 +200,7 @@ fn hl7_queries() -> Vec<String> {
 fn sql_tables() -> Vec<String> {
     let views = node_lake::views::all(None).into_iter().map(|view| view.shape);
     let shapes = node_lake::tables::all().into_iter().chain(views).chain(node_lake::omop::shapes());
+    let shapes = shapes.chain([node_lake::tables::lake_snapshot()]);
     let names = shapes.map(|shape| shape.name).chain(["measure".into(), "registry".into()]);
     names.map(|name| format!("SQL {name}")).collect()
 }

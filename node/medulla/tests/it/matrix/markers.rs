@@ -73,14 +73,16 @@ pub(super) enum Kind {
     Claim,
     /// An order, an appointment, a medication or the like.
     Care,
-    /// The description, the pixels or the UID of a study.
+    /// The description or the pixels of a study.
     Image,
+    /// The UID of a study.
+    Study,
     /// The content of a quarantined message.
     Unfiled,
 }
 
 impl Kind {
-    pub(super) const ALL: [(Self, &'static str); 16] = [
+    pub(super) const ALL: [(Self, &'static str); 17] = [
         (Self::Key, "key"),
         (Self::Name, "name"),
         (Self::Mrn, "mrn"),
@@ -96,6 +98,7 @@ impl Kind {
         (Self::Claim, "claim"),
         (Self::Care, "care"),
         (Self::Image, "image"),
+        (Self::Study, "uid"),
         (Self::Unfiled, "unfiled"),
     ];
 }

@@ -28,14 +28,16 @@ fn reads() -> Vec<Entry> {
         get("/fhir/metadata"),
         get("/fhir/.well-known/smart-configuration"),
         read("Patient/<key>").shows(Name),
-        read("Observation/<secret>").shows(Key),
+        read("Observation/labelled-<number>").shows(Secret),
         read("Binary/file-<number>").shows(Binary),
         read("Bundle/letter-<number>").shows(Document),
         read("Person/person-<number>").shows(Name),
         read("Device/implant-<number>").shows(Device),
         read("Group/shared").shows(Key),
         version.at("/fhir/Patient/<key>/_history/1?_format=xml").shows(Name),
-        get("/fhir/{type}/{id}/_history").at("/fhir/Claim/<claim>/_history").shows(Key),
+        get("/fhir/{type}/{id}/_history")
+            .at("/fhir/Device/implant-<number>/_history")
+            .shows(Device),
         get("/fhir/{type}/_history").at("/fhir/Observation/_history").shows(Secret),
         get("/fhir/_history").query("_count=30").shows(Key),
         post("/fhir", batch).shows(Name),
@@ -78,7 +80,9 @@ fn operations() -> Vec<Entry> {
     let mut entries = Vec::from(pairs.map(Entry::and_post).as_flattened());
     entries.extend([
         get("/fhir/$graphql").query("query=%7BPatientList%7Bname%7Bfamily%7D%7D%7D").shows(Name),
-        post("/fhir/$graphql", "{'query':'{ObservationList{id}}'}").header(json).shows(Secret),
+        post("/fhir/$graphql", "{'query':'{ObservationList{valueString}}'}")
+            .header(json)
+            .shows(Secret),
         graphql.clone().query("query=%7Bname%7Bfamily%7D%7D").shows(Name),
         graphql.body("{'query':'{name{family}}'}").header(json).shows(Name).and_post()[1].clone(),
         post("/fhir/Patient/$match", candidate).shows(Mrn),

@@ -52,6 +52,7 @@ fn tables() -> Vec<Entry> {
         entry(Interface::Sql, &format!("SQL {name}")).at(&format!("select * from {source}"))
     };
     let table = |name: &str| from(name, name);
+    let internal = "the table is not available in SQL";
     let public = "the table has no patients";
     let mut entries = Vec::from(TABLES.map(|(name, kind)| table(name).shows(kind)));
     entries.extend([
@@ -67,7 +68,8 @@ fn tables() -> Vec<Entry> {
         table("fact_census_hour").shows_nothing(public),
         table("model_result").shows_nothing("learned models run once an hour"),
         table("lake_error").shows_nothing("no fixture is rejected"),
-        table("patient_access").never_succeeds("the table is not available in SQL"),
+        table("patient_access").never_succeeds(internal),
+        table("lake_snapshot").never_succeeds(internal),
         from("access", "access where patient_key is not null limit 200")
             .reads(Source::AuditLog)
             .shows(Key),
