@@ -93,7 +93,7 @@ when {
 permit (principal in Role::"billing", action == Action::"read", resource)
 when {
   context.purpose == "HPAYMT" &&
-  (resource in [Group::"fhir-types", Group::"reference-data"] ||
+  (resource in [Group::"fhir-types", Group::"reference-data", Group::"payments"] ||
    resource == Desk::"patients" ||
    resource is Patient &&
    (principal.facilities.isEmpty() ||
@@ -124,6 +124,14 @@ permit (principal in Role::"auditor", action == Action::"read", resource == Desk
 @id("privacy-officers-give-copies")
 permit (principal in Role::"privacy-officer", action == Action::"read", resource is Patient)
 when { context.purpose == "PATRQT" };
+
+// They search consents. Each match is judged again in its patient's record.
+@id("privacy-officers-find-consents")
+permit (
+  principal in Role::"privacy-officer",
+  action == Action::"read",
+  resource == Facility::"directory.Consent"
+) when { context.purpose == "PATRQT" };
 
 // A record is erased because the patient asks, or because nobody has to keep it any longer.
 @id("privacy-officers-erase")

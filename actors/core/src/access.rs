@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 
 /// The role of users who access their own record.
 pub const PATIENT_ROLE: &str = "patient";
+/// The role of users who answer the requests of patients.
+pub const PRIVACY_OFFICER_ROLE: &str = "privacy-officer";
 /// The role of sending systems.
 pub const SYSTEM_ROLE: &str = "system";
 /// The operation that reads the open alerts of a patient.
@@ -24,6 +26,9 @@ pub struct Grant {
     pub roles: Vec<String>,
     /// Facilities where the principal works; empty: not bound to one.
     pub facilities: Vec<String>,
+    /// The id of the FHIR Practitioner by which consents may name the principal; may be empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub practitioner: String,
     /// SMART on FHIR scopes, which bind an application beside its user's rights; `None`: none do.
     #[serde(default)]
     pub scopes: Option<Vec<String>>,
@@ -92,6 +97,9 @@ pub struct Facts {
     pub labels: Vec<String>,
     /// What its consents decide, and those of the records that it is merged with.
     pub consents: Vec<Provision>,
+    /// For a merged record, the consents of each record that holds what is asked for. A permit
+    /// counts only if each of these records gives it.
+    pub holders: Vec<Vec<Provision>>,
     /// The keys of the records that it is merged with.
     pub merged: Vec<String>,
     /// Whether a critical alert is open, which no label hides.

@@ -5,7 +5,7 @@ use schema_types::ids::PrincipalId;
 use schema_types::privacy::{ConsentDecision, Provision};
 use schema_types::time::Timestamp;
 
-use crate::access::Grant;
+use crate::access::{Facts, Grant};
 
 /// A look at a record, or at a part of it, as far as consent has to do with it.
 #[derive(Debug, Clone, Copy)]
@@ -25,13 +25,14 @@ pub struct Look<'a> {
 }
 
 impl Look<'_> {
-    /// Whether somebody is meant: by name, role or place of work. A person of an identity provider
-    /// is meant by the name there, too.
+    /// Whether an actor matches the user's name, Practitioner, role or facility. A user of an
+    /// identity provider also matches by the subject alone.
     fn is_by(&self, actor: &String) -> bool {
         let name = self.principal.as_str();
         let own = name.rsplit_once('#').map_or(name, |(_, own)| own);
         actor == name
             || actor == own
+            || (!actor.is_empty() && *actor == self.grant.practitioner)
             || self.grant.roles.contains(actor)
             || self.grant.facilities.contains(actor)
     }
@@ -111,6 +112,18 @@ pub fn recorded_by(consents: &[Provision], look: &Look<'_>) -> Option<ConsentDec
 #[must_use]
 pub fn decide(consents: &[Provision], look: &Look<'_>) -> ConsentDecision {
     strictest(consents.iter().map(|consent| stance(consent, look)))
+}
+
+/// Like [`decide`], for a record that may be merged: a refusal in any record holds for all of them,
+/// but a permit opens only what its own record holds.
+#[must_use]
+pub fn decide_for_record(facts: &Facts, look: &Look<'_>) -> ConsentDecision {
+    let permits = |consents: &Vec<Provision>| decide(consents, look) == ConsentDecision::Permit;
+    let decision = decide(&facts.consents, look);
+    if decision == ConsentDecision::Permit && !facts.holders.iter().all(permits) {
+        return ConsentDecision::Unstated;
+    }
+    decision
 }
 
 #[cfg(test)]

@@ -257,6 +257,17 @@ pub trait Entity: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The labelled parts of a state, each with a name for [`Entity::without`] and the facts by
+    /// which access to it is judged.
+    fn labelled_parts(_state: &Self::State) -> Vec<(String, Facts)> {
+        Vec::new()
+    }
+
+    /// Whether a command would change or delete something in these labelled parts.
+    fn changes_parts(_state: &Self::State, _command: &Self::Command, _parts: &[String]) -> bool {
+        false
+    }
+
     /// The state as somebody sees it who may not see what carries one of these labels.
     fn without(state: &Self::State, _labels: &[String]) -> Self::State {
         state.clone()

@@ -101,6 +101,14 @@ impl Entity for Patient {
         withheld::labels(state).into_iter().map(str::to_owned).collect()
     }
 
+    fn labelled_parts(state: &State) -> Vec<(String, Facts)> {
+        privacy::labelled_parts(state)
+    }
+
+    fn changes_parts(state: &State, command: &Command, parts: &[String]) -> bool {
+        Withheld::of(state, parts).is_changed_by(state, command)
+    }
+
     fn without(state: &State, labels: &[String]) -> State {
         Withheld::of(state, labels).without(state)
     }

@@ -1,5 +1,6 @@
-//! What a record says about access. All records of a merge belong to one person, so the consents of
-//! each hold for all of them, and so does a label that restricts the patient.
+//! What a record says about access. All records of a merge belong to one person, so the refusals of
+//! each hold for all of them, and so does a label that restricts the patient. A permit opens only
+//! the labels of its own record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,9 +9,13 @@ use actors_core::Facts;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::EntityId;
 use schema_types::patient::Severity;
-use schema_types::privacy::{ConsentDecision, MergeMarks, Provision};
+use schema_types::privacy::{ConsentDecision, LabelledRecord, MergeMarks, Provision};
 
 use crate::state::State;
+
+/// The prefix of the name of a part that is labelled in another record of the merge. No security
+/// label begins with a space.
+pub(crate) const MERGED_PART: &str = " merged ";
 
 /// Whether a label on a resource restricts the whole record: `R` or `V` on the Patient.
 pub(crate) fn restricts_record(key: &ResourceKey, label: &str) -> bool {
@@ -22,14 +27,22 @@ pub(crate) fn own_labels(state: &State) -> impl Iterator<Item = (&ResourceKey, &
     state.marks.iter().flat_map(|(key, marks)| marks.labels.iter().map(move |label| (key, label)))
 }
 
-/// The labels that apply to a record: its own, those that restrict the patient, and for a survivor
-/// all labels of the merge, because it shows values, stays and plans of the other records.
-pub(crate) fn all_labels(state: &State) -> impl Iterator<Item = (&ResourceKey, &String)> {
-    let others = state.merge_marks.0.iter().flat_map(|merge| &merge.labelled);
-    let others = others.flat_map(|(key, labels)| labels.iter().map(move |label| (key, label)));
+/// The labels of other records that apply to this one: those that restrict the patient, and for a
+/// survivor all of them, because it shows values, stays and plans of the other records.
+pub(crate) fn merged_labels(
+    state: &State,
+) -> impl Iterator<Item = (&LabelledRecord, &ResourceKey, &String)> {
     let is_survivor = !state.links.is_empty();
-    own_labels(state)
-        .chain(others.filter(move |(key, label)| is_survivor || restricts_record(key, label)))
+    let records = state.merge_marks.0.iter().flat_map(|merge| &merge.labelled);
+    records
+        .flat_map(|record| record.resources.iter().map(move |resource| (record, resource)))
+        .flat_map(|(record, (key, labels))| labels.iter().map(move |label| (record, key, label)))
+        .filter(move |(_, key, label)| is_survivor || restricts_record(key, label))
+}
+
+/// All labels that apply to a record.
+pub(crate) fn all_labels(state: &State) -> impl Iterator<Item = (&ResourceKey, &String)> {
+    own_labels(state).chain(merged_labels(state).map(|(_, key, label)| (key, label)))
 }
 
 /// Whether a record is part of a merge.
@@ -55,9 +68,51 @@ pub(crate) fn facts(state: &State) -> Facts {
         facilities: facilities.into_iter().cloned().collect(),
         labels: labels.into_iter().cloned().collect(),
         consents: consents(state).chain(merge().flat_map(|one| one.consents.clone())).collect(),
+        holders: holders(state),
         merged: merge().flat_map(|one| one.records.iter().cloned()).collect(),
         has_critical_alert: state.alerts.values().any(|one| one.severity == Severity::Critical),
     }
+}
+
+/// The consents of the records that restrict a merged record, or its own if none does.
+fn holders(state: &State) -> Vec<Vec<Provision>> {
+    if state.merge_marks.0.is_none() {
+        return Vec::new();
+    }
+    let restricting = merged_labels(state).filter(|(_, key, label)| restricts_record(key, label));
+    let mut holders: Vec<Vec<Provision>> =
+        restricting.map(|(record, _, _)| record.consents.clone()).collect();
+    if holders.is_empty() || own_labels(state).any(|(key, label)| restricts_record(key, label)) {
+        holders.push(consents(state).collect());
+    }
+    holders
+}
+
+/// One part for each label of the record itself, and one for each label of the other records.
+pub(crate) fn labelled_parts(state: &State) -> Vec<(String, Facts)> {
+    let own: BTreeSet<&String> = own_labels(state).map(|(_, label)| label).collect();
+    let mut merged: BTreeMap<&String, BTreeSet<&Vec<Provision>>> = BTreeMap::new();
+    for (record, _, label) in merged_labels(state) {
+        merged.entry(label).or_default().insert(&record.consents);
+    }
+    if own.is_empty() && merged.is_empty() {
+        return Vec::new();
+    }
+    let whole = facts(state);
+    let part = |label: &String, holders: Vec<Vec<Provision>>| Facts {
+        labels: vec![label.clone()],
+        holders,
+        ..whole.clone()
+    };
+    let mut parts = Vec::new();
+    for label in own {
+        parts.push((label.clone(), part(label, vec![consents(state).collect()])));
+    }
+    for (label, holders) in merged {
+        let holders = holders.into_iter().cloned().collect();
+        parts.push((format!("{MERGED_PART}{label}"), part(label, holders)));
+    }
+    parts
 }
 
 /// The records that this one names as retired into it or as its survivor.
@@ -96,7 +151,12 @@ fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State
             }
             marks.consents.extend(consents(found));
             let labelled = found.marks.iter().filter(|(_, one)| !one.labels.is_empty());
-            marks.labelled.extend(labelled.map(|(key, one)| (key.clone(), one.labels.clone())));
+            let resources: Vec<(ResourceKey, Vec<String>)> =
+                labelled.map(|(key, one)| (key.clone(), one.labels.clone())).collect();
+            if !resources.is_empty() {
+                let consents = consents(found).collect();
+                marks.labelled.push(LabelledRecord { resources, consents });
+            }
             waiting.push((*other, *found));
         }
     }

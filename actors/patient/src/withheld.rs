@@ -13,9 +13,9 @@ use schema_types::patient::{
     Alert, AlertCondition, Demographics, KeptPlan, MeasuredValue, Severity, Trend,
 };
 
-use crate::command::{Command, is_observation_of};
+use crate::command::{Command, ResourceWrite, is_observation_of};
 use crate::event::Event;
-use crate::privacy::{all_labels, own_labels, restricts_record};
+use crate::privacy::{MERGED_PART, all_labels, merged_labels, own_labels, restricts_record};
 use crate::state::State;
 use crate::view::replayed;
 
@@ -62,6 +62,8 @@ pub struct Withheld {
     is_whole: bool,
     /// Whether the record's own Patient resource is withheld.
     hides_person: bool,
+    /// The conditions of critical alerts, whose changes are shown although resources are withheld.
+    critical: BTreeSet<AlertCondition>,
 }
 
 /// Every label that applies to a record or a part of it.
@@ -101,16 +103,26 @@ pub(crate) fn with_labels_kept(state: &State, mut command: Command, labels: &[St
 }
 
 impl Withheld {
-    /// All resources with one of these labels.
+    /// All resources in these parts. A part is named by its label, with a prefix if the label is in
+    /// another record of the merge.
     #[must_use]
     pub fn of<T: AsRef<str>>(state: &State, labels: &[T]) -> Self {
-        let is_one = |label: &String| labels.iter().any(|one| one.as_ref() == label);
+        let is_one = |prefix: &str, label: &str| {
+            labels.iter().any(|one| one.as_ref().strip_prefix(prefix) == Some(label))
+        };
+        let own = own_labels(state).filter(|(_, label)| is_one("", label));
+        let merged = merged_labels(state).filter(|(_, _, label)| is_one(MERGED_PART, label));
         let mut withheld = Self::default();
-        for (key, label) in all_labels(state).filter(|(_, label)| is_one(label)) {
+        for (key, label) in own.chain(merged.map(|(_, key, label)| (key, label))) {
             withheld.is_whole |= restricts_record(key, label);
             withheld.hides_person |=
                 key.resource_type == "Patient" && state.marks.contains_key(key);
             withheld.resources.insert(key.clone());
+        }
+        if !withheld.resources.is_empty() {
+            let alerts = state.alerts.values().chain(&state.resolved_alerts);
+            let critical = alerts.filter(|alert| alert.severity == Severity::Critical);
+            withheld.critical = critical.map(|alert| alert.condition.clone()).collect();
         }
         withheld.needless = labels.iter().find_map(|label| Needless::labelled(label.as_ref()));
         withheld
@@ -147,6 +159,50 @@ impl Withheld {
             Some(Needless::Identity) => PERSONAL.contains(&resource_type),
         };
         self.is_whole || is_needless || self.resources.contains(key)
+    }
+
+    /// Whether a command would change or delete something that is not shown. Adding something new
+    /// is no such change, and a merge or unmerge concerns everything in the record.
+    pub(crate) fn is_changed_by(&self, state: &State, command: &Command) -> bool {
+        let replaces = |write: &ResourceWrite| {
+            let exists = state.resources.contains_key(&write.key)
+                || self.resources.contains(&write.key)
+                || write.follows.is_some();
+            (exists && self.hides(&write.key))
+                || (write.demographics.is_some() && self.hides_identity())
+        };
+        match command {
+            Command::StoreResources { writes, .. } => writes.iter().any(replaces),
+            Command::ReportWithResources { report, writes } => {
+                self.is_changed_by(state, report) || writes.iter().any(replaces)
+            }
+            Command::ApplyAdt(report) => {
+                self.hides_identity() || report.movement.iter().any(|(id, _)| self.hides_stay(id))
+            }
+            Command::RecordObservations(report) => {
+                // Only the labelled results are known to exist.
+                let labelled = Self { is_whole: false, ..self.clone() };
+                report.observations.iter().any(|one| labelled.hides_observation(&one.id))
+            }
+            Command::Merge { .. } | Command::Unmerge { .. } => !self.is_empty(),
+            Command::TellApart { .. } => self.is_whole,
+            Command::AcknowledgeAlert { alert }
+            | Command::ResolveAlert { alert }
+            | Command::MuteAlert { alert, .. }
+            | Command::UnmuteAlert { alert }
+            | Command::CallTeam { alert } => {
+                let is_open = |state: &State| state.alerts.values().any(|one| one.id == *alert);
+                is_open(state) && !is_open(&self.without(state))
+            }
+            // A correction is checked for both of its records before it is submitted.
+            Command::Correct(_)
+            | Command::Erase
+            | Command::ListCalls { .. }
+            | Command::NoteCall { .. }
+            | Command::Notice(_)
+            | Command::Timer(_)
+            | Command::Read(_) => false,
+        }
     }
 
     /// What the purpose can do without.
@@ -200,13 +256,16 @@ impl Withheld {
             }
             Event::AlertRaised { alert } => !self.shows_alert(alert, self.resources.is_empty()),
             Event::DemographicsStated { .. } => self.hides_identity(),
-            Event::AlertSuppressed { .. }
-            | Event::AlertSeverityChanged { .. }
-            | Event::AlertCalmed { .. }
-            | Event::AlertAcknowledged { .. }
-            | Event::AlertEscalated { .. }
-            | Event::AlertHandled { .. }
-            | Event::AlertResolved { .. } => self.needless == Some(Needless::Findings),
+            Event::AlertSuppressed { condition, .. }
+            | Event::AlertSeverityChanged { condition, .. }
+            | Event::AlertCalmed { condition, .. }
+            | Event::AlertAcknowledged { condition, .. }
+            | Event::AlertEscalated { condition, .. }
+            | Event::AlertHandled { condition, .. }
+            | Event::AlertResolved { condition, .. } => {
+                self.needless == Some(Needless::Findings)
+                    || !(self.resources.is_empty() || self.critical.contains(condition))
+            }
             Event::MovementRecorded { encounter, .. } => self.hides_stay(encounter),
             Event::DeviceAssociated { .. }
             | Event::DeviceDissociated { .. }

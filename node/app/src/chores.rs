@@ -42,7 +42,7 @@ async fn complete_older(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
         node_ingest::follow_older_writers(&gateway).await;
         if let Err(error) = node_ingest::relabel::run(&gateway).await {
             let code = error.code();
-            tracing::error!(%code, "older documents are not all relabelled; restart to retry");
+            tracing::error!(%code, "older resources are not all relabelled; restart to retry");
         }
         hl7::complete_all(&gateway).await
     };

@@ -1,6 +1,8 @@
 //! The directory file: local accounts, systems with a key or a certificate, and identity providers.
 //! An administrator maintains it; it holds Argon2id hashes, never passwords.
 
+mod rights;
+
 use actors_core::Grant;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -16,6 +18,8 @@ use crate::openid::ProviderLogin;
 use crate::refusal::Refusal;
 
 pub use actors_core::access::PATIENT_ROLE;
+pub use rights::Rights;
+pub(crate) use rights::record_key;
 
 /// Shortest password of an account, characters.
 pub const PASSWORD_CHARACTERS_MIN: usize = 12;
@@ -29,28 +33,6 @@ const HASH_LANES: u32 = 1;
 const CODE_SECRET_BYTES: usize = 20;
 const CODE_DIGITS: usize = 6;
 const CODE_SECONDS: u64 = 30;
-
-/// The rights of a principal, as the file states them.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Rights {
-    /// Roles that policies know.
-    #[serde(default)]
-    pub roles: Vec<String>,
-    /// Facilities where they work; empty: not bound to one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub facilities: Vec<String>,
-    /// The organisation whose data they may touch; empty: that of the site itself.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub tenant: String,
-}
-
-impl Rights {
-    /// What policies are told; `home` is the tenant of the site itself.
-    pub(crate) fn grant(&self, home: &TenantId) -> Grant {
-        let Self { roles, facilities, tenant } = self.clone();
-        Grant { tenant: tenant_or(&tenant, home), roles, facilities, ..Grant::default() }
-    }
-}
 
 /// The tenant of a name; none is the site's own.
 pub(crate) fn tenant_or(name: &str, home: &TenantId) -> TenantId {
@@ -71,7 +53,7 @@ pub struct Account {
     /// With the role `patient` it is the record that the user may access.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub record: String,
-    /// The id of the FHIR Practitioner that describes the user, for the `fhirUser` claim.
+    /// The id of the FHIR Practitioner that describes the user, for consents and `fhirUser`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub practitioner: String,
     /// What they may claim.
@@ -236,6 +218,7 @@ impl Directory {
                 ));
             }
         }
+        self.check_restrictions()?;
         for (place, app) in self.app.iter().enumerate() {
             app.check()?;
             if self.app.iter().take(place).any(|earlier| earlier.id == app.id) {
@@ -248,11 +231,7 @@ impl Directory {
     /// What the file lets a principal claim. Who comes from an identity provider is not in it.
     #[must_use]
     pub fn rights_of(&self, principal: &str) -> Option<&Rights> {
-        let accounts = self.account.iter().map(|one| (&one.name, &one.rights));
-        let clients = self.client.iter().map(|one| (&one.id, &one.rights));
-        let certificates = self.certificate.iter().map(|one| (&one.name, &one.rights));
-        let mut all = accounts.chain(clients).chain(certificates);
-        all.find_map(|(name, rights)| (name == principal).then_some(rights))
+        self.all_rights().find_map(|(name, rights)| (name == principal).then_some(rights))
     }
 
     /// Who stands behind a principal that was given data.
@@ -266,13 +245,17 @@ impl Directory {
 
     /// The name of the organisation of a principal, also of one who comes from a provider.
     pub(crate) fn tenant_of(&self, principal: &str) -> Option<&str> {
-        let of_provider = || {
-            let (issuer, _) = principal.rsplit_once('#')?;
-            let provider = self.provider.iter().find(|provider| provider.issuer == issuer);
-            provider.map(|provider| provider.tenant.as_str())
-        };
         let known = self.rights_of(principal).map(|rights| rights.tenant.as_str());
-        known.or_else(of_provider)
+        known.or_else(|| self.provider_of(principal).map(|provider| provider.tenant.as_str()))
+    }
+
+    /// The provider of a user who is named `ISSUER#sub`.
+    pub(crate) fn provider_of(&self, principal: &str) -> Option<&Provider> {
+        self.provider.iter().find(|provider| {
+            let subject =
+                principal.strip_prefix(&provider.issuer).and_then(|s| s.strip_prefix('#'));
+            subject.is_some_and(|subject| !subject.is_empty())
+        })
     }
 
     /// Whether password and one-time code are those of an account. Takes some 20 ms of processor
@@ -341,9 +324,14 @@ impl Account {
     /// The user's rights; `home` is the tenant of the site itself.
     #[must_use]
     pub fn grant(&self, home: &TenantId) -> Grant {
-        let is_patient = self.rights.roles.iter().any(|role| role == PATIENT_ROLE);
-        let patient = if is_patient { self.record.clone() } else { String::new() };
-        Grant { patient, ..self.rights.grant(home) }
+        let is_used = self.rights.is_patient() || self.rights.scopes.is_some();
+        let patient = if is_used { self.own_record().to_owned() } else { String::new() };
+        Grant { patient, practitioner: self.practitioner.clone(), ..self.rights.grant(home) }
+    }
+
+    /// The key of the user's own record, which the account or its rights name; may be empty.
+    pub(crate) fn own_record(&self) -> &str {
+        record_key(if self.record.is_empty() { &self.rights.record } else { &self.record })
     }
 
     pub(crate) fn fhir_user(&self) -> Option<String> {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::claims;
-use crate::directory::{Provider, SigningClient, tenant_or};
+use crate::directory::{Provider, SigningClient, record_key, tenant_or};
 use crate::keys::may_sign;
 use crate::refusal::Refusal;
 use crate::scope;
@@ -175,16 +175,24 @@ impl Provider {
         claims::words(claims, &self.fhir_user_claim).into_iter().next()
     }
 
+    /// The id in a `fhirUser` claim that names a Practitioner or PractitionerRole.
+    fn practitioner(&self, claims: &Map<String, Value>) -> Option<String> {
+        let user = self.fhir_user(claims)?;
+        let is_type = |segment: &&str| matches!(*segment, "Practitioner" | "PractitionerRole");
+        user.split('/').skip_while(|segment| !is_type(segment)).nth(1).map(str::to_owned)
+    }
+
     /// What the token's claims amount to.
     pub(crate) fn grant(&self, claims: &Map<String, Value>, home: &TenantId) -> Grant {
         let words = |name: &str| claims::words(claims, name);
-        // A list too, as some providers have it.
-        let scopes = words("scope").join(" ");
+        let scopes = [words("scope"), words("scp")].concat().join(" ");
+        let patient = words(&self.patient_claim).into_iter().next().unwrap_or_default();
         Grant {
             tenant: tenant_or(&self.tenant, home),
             roles: words(&self.roles_claim),
             facilities: words(&self.facilities_claim),
-            patient: words(&self.patient_claim).into_iter().next().unwrap_or_default(),
+            practitioner: self.practitioner(claims).unwrap_or_default(),
+            patient: record_key(&patient).to_owned(),
             scopes: scope::is_bound(&scopes).then(|| scope::clinical(&scopes)),
             fhir_records: None,
             is_emergency: false,
@@ -218,9 +226,11 @@ pub(crate) fn read_assertion(
         return Err(Refusal::Token);
     }
     let read = read_signed(assertion, keys, (id, audiences), now)?;
-    let is_short = read.expires_at <= now + ASSERTION_SECONDS_MAX + LEEWAY_SECONDS;
+    if read.expires_at > now + ASSERTION_SECONDS_MAX + LEEWAY_SECONDS {
+        return Err(Refusal::Lifetime);
+    }
     let is_own = read.subject == id && read.token_id.is_some();
-    if is_short && is_own { Ok(read) } else { Err(Refusal::Token) }
+    if is_own { Ok(read) } else { Err(Refusal::Token) }
 }
 
 /// The client that an assertion says to be from. Proves nothing.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actors_core::found::tie;
 use actors_core::{AuditNote, Authority, Entity, Envelope, Header, Rejection};
 use actors_patient::{Patient, Withheld};
-use actors_runtime::{AccessRequest, PageView, Runtime, SubmitError, load};
+use actors_runtime::{AccessRequest, PageView, Runtime, SubmitError};
 use node_auth::{Identity, Security};
 use node_env::{Offload, Rng};
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
@@ -52,6 +52,8 @@ pub struct Caller {
     pub view: Option<Arc<PageView>>,
     /// Collects the decisions and audit records of the HTTP request (ACC-1).
     pub receipt: Option<Arc<Receipt>>,
+    /// The id of the authorization under which a SMART app acts for the principal.
+    pub authorization: Option<String>,
 }
 
 impl Caller {
@@ -65,7 +67,15 @@ impl Caller {
     #[must_use]
     pub fn new(principal: PrincipalId, purpose: impl Into<String>, authority: Authority) -> Self {
         let purpose = purpose.into();
-        Self { principal, purpose, authority, client: None, view: None, receipt: None }
+        Self {
+            principal,
+            purpose,
+            authority,
+            client: None,
+            view: None,
+            receipt: None,
+            authorization: None,
+        }
     }
 
     /// What policies need to know about the caller.
@@ -78,7 +88,11 @@ impl Caller {
     /// An authenticated caller with a purpose of use.
     #[must_use]
     pub fn known(identity: &Identity, purpose: impl Into<String>) -> Self {
-        Self::new(identity.principal.clone(), purpose, identity.authority())
+        let authorization = identity.app.as_ref().map(|_| identity.session.clone());
+        Self {
+            authorization,
+            ..Self::new(identity.principal.clone(), purpose, identity.authority())
+        }
     }
 
     /// The same from a network address.
@@ -187,8 +201,7 @@ impl Gateway {
         Ok(Withheld::of(&known.state, &labels))
     }
 
-    /// Refuses to retire a record into another for those from whom its patient keeps it: the other
-    /// one would show them what is in it.
+    /// Refuses to merge or separate a record for a user from whom any of it is withheld.
     ///
     /// # Errors
     /// [`SubmitError::Rejected`] as for a patient whom nobody knows.
@@ -198,8 +211,8 @@ impl Gateway {
         retired: &EntityId,
     ) -> Result<(), SubmitError> {
         let snapshot = self.runtime.snapshot().await?;
-        let state = load::load::<Patient>(&*snapshot, retired).await?.state;
-        if self.runtime.may_dispose::<Patient>(caller.asking(), (retired, &state)) {
+        let known = Box::pin(self.runtime.known_state::<Patient>(&*snapshot, retired)).await?;
+        if self.runtime.may_dispose::<Patient>(caller.asking(), (retired, &known.state)) {
             return Ok(());
         }
         let (code, reason) = Patient::UNKNOWN;

@@ -1,15 +1,16 @@
-//! Migrates what earlier releases stored without its access restrictions: documents that are
-//! labelled only in their own elements, and the live rows of merged or restricted patients.
+//! Derives the labels and consents of stored resources again, because earlier releases read them
+//! differently, and renews the live rows of merged or restricted patients.
 
 use actors_core::Authority;
 use actors_core::resource::{ResourceFacts, WriteMode};
 use actors_patient::command::{Command, ResourceWrite};
 use actors_patient::{Patient, State};
 use actors_runtime::{Attachments, SubmitError, load, notes, query, scan};
-use schema_fhir::extract::{ExtractContext, extract};
-use schema_fhir::resource::Resource;
-use schema_types::clinical::ResourceMeta;
-use schema_types::ids::{EntityId, EntityKind, MessageDigest, SourceId};
+use schema_fhir::extract::{access_marks, security_labels};
+use schema_types::clinical::{ResourceKey, ResourceMeta};
+use schema_types::ids::{EntityId, EntityKind};
+use schema_types::privacy::{AccessMarks, ConsentDecision, Provision, is_handling_code};
+use serde_json::Value;
 
 use crate::fhir::read::question;
 use crate::fhir::stored;
@@ -18,10 +19,9 @@ use crate::gateway::{Caller, Gateway};
 /// The principal in the audit log.
 const PRINCIPAL: &str = "node:labels";
 /// The note that records the end of the migration.
-const DONE: (&str, &str) = ("migrations", "document-labels");
-/// The resource types whose labels earlier releases read only from `meta.security`, and Consent,
-/// which they ignored with the scope `research`.
-const DOCUMENT_TYPES: [&str; 3] = ["Composition", "Consent", "DocumentReference"];
+const DONE: (&str, &str) = ("migrations", "access-marks");
+/// The longest chain of addenda that is followed to its first document (LIM-1).
+const PARENTS_MAX: usize = 64;
 /// How often a patient is tried who changes meanwhile.
 const ATTEMPTS_MAX: usize = 3;
 
@@ -66,10 +66,7 @@ async fn migrate(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitErro
     if !state.marks.is_empty() || !state.links.is_empty() || state.merged_into.is_some() {
         gateway.runtime.renew_live_row(patient).await?;
     }
-    let is_document = |meta: &&ResourceMeta| {
-        !meta.deleted && DOCUMENT_TYPES.contains(&meta.key.resource_type.as_str())
-    };
-    for meta in state.resources.values().filter(is_document) {
+    for meta in state.resources.values().filter(|meta| !meta.deleted) {
         let Some(write) = relabelled(gateway, (patient, &state), meta).await? else { continue };
         let caller =
             Caller { authority: Authority::Internal, ..Caller::unproven(PRINCIPAL, "HOPERAT") };
@@ -81,33 +78,69 @@ async fn migrate(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitErro
     Ok(())
 }
 
-/// A write that repeats the current version of a document with its labels, if the record lacks one
-/// of them. It has the digest of that version, so it creates no new one.
+/// A write that repeats the current version of a resource, if the record has other marks for it.
+/// It has the digest of that version, so it creates no new one.
 async fn relabelled(
     gateway: &Gateway,
     (patient, state): (&EntityId, &State),
     meta: &ResourceMeta,
 ) -> Result<Option<ResourceWrite>, SubmitError> {
-    let (key, snapshot) = (&meta.key, gateway.runtime.snapshot().await?);
-    let found = query::resource(&*snapshot, patient, &key.resource_type, &key.id, None).await?;
-    let Some(body) = found.as_ref().and_then(stored::json) else { return Ok(None) };
-    let damaged = |_| SubmitError::Damaged { place: "resource body".to_owned() };
-    let resource = Resource::from_value(body).map_err(damaged)?;
-    let context = ExtractContext {
-        tenant: gateway.tenant.clone(),
-        source: SourceId::new(PRINCIPAL),
-        message: MessageDigest::default(),
-        received_at: meta.updated_at,
-    };
-    let marks = extract(&resource, &context).marks.unwrap_or_default();
-    let known = state.marks.get(key).map_or(&[][..], |marks| &marks.labels);
-    let has_consent = state.marks.get(key).is_some_and(|marks| marks.consent.is_some());
-    let lacks_consent = marks.consent.is_some() && !has_consent;
-    if !lacks_consent && marks.labels.iter().all(|label| known.contains(label)) {
+    let key = &meta.key;
+    let Some(body) = current(gateway, patient, key).await? else { return Ok(None) };
+    let known = state.marks.get(key).cloned().unwrap_or_default();
+    let mut marks = access_marks(&body).unwrap_or_else(|| too_large(&body, &known));
+    marks.labels.extend(inherited(gateway, patient, &body).await?);
+    marks.labels.extend(known.labels.iter().filter(|label| !is_handling_code(label)).cloned());
+    marks.labels.sort_unstable();
+    marks.labels.dedup();
+    if marks == known {
         return Ok(None);
     }
     let facts = ResourceFacts { digest: meta.digest, ..ResourceFacts::default() };
-    let body = resource.value().to_string().into_bytes();
+    let body = body.to_string().into_bytes();
     let write = ResourceWrite::new(key.clone(), WriteMode::Update, body, facts);
     Ok(Some(ResourceWrite { marks, if_match: Some(meta.version), ..write }))
+}
+
+async fn current(
+    gateway: &Gateway,
+    patient: &EntityId,
+    key: &ResourceKey,
+) -> Result<Option<Value>, SubmitError> {
+    let snapshot = gateway.runtime.snapshot().await?;
+    let found = query::resource(&*snapshot, patient, &key.resource_type, &key.id, None).await?;
+    Ok(found.as_ref().and_then(stored::json))
+}
+
+/// The marks of a Consent that is too large to enforce. Earlier releases stored such a Consent only
+/// with the scope `research`, so it counts as an opt-out.
+fn too_large(body: &Value, known: &AccessMarks) -> AccessMarks {
+    let purposes = vec!["HRESCH".to_owned()];
+    let opt_out = Provision { stance: ConsentDecision::Deny, purposes, ..Provision::default() };
+    AccessMarks { labels: security_labels(body), consent: known.consent.clone().or(Some(opt_out)) }
+}
+
+/// The labels of the documents that a document without a `securityLabel` amends or replaces.
+async fn inherited(
+    gateway: &Gateway,
+    patient: &EntityId,
+    body: &Value,
+) -> Result<Vec<String>, SubmitError> {
+    let (mut labels, mut next) = (Vec::new(), parent(body));
+    for _ in 0..PARENTS_MAX {
+        let Some(key) = next else { break };
+        let Some(document) = current(gateway, patient, &key).await? else { break };
+        labels.extend(security_labels(&document));
+        next = parent(&document);
+    }
+    Ok(labels)
+}
+
+fn parent(document: &Value) -> Option<ResourceKey> {
+    let relations = document["relatesTo"].as_array()?;
+    let is_parent = |one: &&Value| one["code"] == "appends" || one["code"] == "replaces";
+    let target = relations.iter().find(is_parent)?["target"]["reference"].as_str()?;
+    let id = target.strip_prefix("DocumentReference/")?.to_owned();
+    let key = ResourceKey { resource_type: "DocumentReference".to_owned(), id };
+    document.get("securityLabel").is_none().then_some(key)
 }

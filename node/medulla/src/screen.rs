@@ -139,18 +139,27 @@ impl Screen {
 /// Why standard output takes no more.
 static BROKEN: OnceLock<ErrorKind> = OnceLock::new();
 
-/// Text that cannot control a terminal. Control characters other than tab and line feed are written
-/// as in JSON, so that JSON keeps its meaning.
+/// Text that cannot control a terminal. Control characters other than tab and line feed, and those
+/// that reorder or break a line, are written as in JSON, so that JSON keeps its meaning.
 fn harmless(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
-        if character.is_control() && !matches!(character, '\n' | '\t') {
+        let is_control = character.is_control() && !matches!(character, '\n' | '\t');
+        if is_control || changes_layout(character) {
             shown.extend(["\\u".to_owned(), format!("{:04x}", u32::from(character))]);
         } else {
             shown.push(character);
         }
     }
     shown
+}
+
+/// The bidirectional controls of Unicode, and its line and paragraph separators.
+const fn changes_layout(character: char) -> bool {
+    matches!(
+        character,
+        '\u{061c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+    )
 }
 
 /// A line on standard output that is the result itself.
@@ -291,6 +300,7 @@ mod tests {
         let screen = Screen { is_json: false, has_colours: true };
         let name = screen.paint(Colour::Bold, "A\u{1b}[31m\u{9b}2J\r\u{7}");
         assert_eq!(screen.shown(&name), "\u{1b}[1mA\\u001b[31m\\u009b2J\\u000d\\u0007\u{1b}[0m");
+        assert_eq!(screen.shown("a\u{202e}b\u{2066}"), "a\\u202eb\\u2066");
         let value = Value::from("\u{9b}\u{7f}\u{1b}");
         let printed = harmless(&value.to_string());
         assert!(!printed.contains(char::is_control));

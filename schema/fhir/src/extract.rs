@@ -26,7 +26,9 @@ pub(crate) use observation::decimal;
 pub use paths::FactPaths;
 pub(crate) use paths::text;
 pub use person::{ADDRESS_USES, NAME_USES, PHONE_USES, demographics};
-pub use privacy::{CONFIDENTIALITY, NAMES_MAX, PROVISIONS_MAX, SENSITIVITY};
+pub use privacy::{
+    CONFIDENTIALITY, NAMES_MAX, PROVISIONS_MAX, SENSITIVITY, access_marks, security_labels,
+};
 pub use stay::{EncounterFacts, EncounterLifecycle, StayLocation};
 pub use subject::{contained_subject, nameless_subject};
 
@@ -102,7 +104,7 @@ pub struct FhirFacts {
 #[must_use]
 pub fn extract(resource: &Resource, context: &ExtractContext) -> FhirFacts {
     let mut facts = outline(resource);
-    facts.marks = privacy::marks(resource);
+    facts.marks = access_marks(resource.value());
     facts.monitoring = monitoring::plan(resource, context);
     match facts.resource_type {
         "Observation" => facts.observations = observation::observations(resource, &facts, context),

@@ -9,6 +9,34 @@ use serde::{Deserialize, Serialize};
 use crate::clinical::ResourceKey;
 use crate::time::Timestamp;
 
+/// HL7 v3 codes that say how data must be handled or how reliable it is, not who may see it.
+const HANDLING_CODES: [&str; 3] = [
+    // ActCode: obligation, refrain and trust policies, and consent directives that grant access.
+    "ACCESSCONSCHEME ANONY AOD AUDIT AUDTR AUTHPOL CPLYCC CPLYCD CPLYJPP CPLYOPP CPLYOSP \
+     CPLYPOL DECLASSIFYLABEL DEID DELAU DELEPOL DOWNGRDLABEL DRIVLABEL ENCRYPT ENCRYPTR \
+     ENCRYPTT ENCRYPTU HUAPRV IMPLIED LABEL MASK MINEC NOAUTH NOCOLLECT NODSCLCD NODSCLCDS \
+     NOINTEGRATE NOLIST NOMOU NOORGPOL NOPAT NOPERSISTP NOPP NORDSCLCD NORDSCLCDS NORDSCLW \
+     NORELINK NOREUSE NOVIP OPTIN ORCON PERSISTLABEL PRIVMARK PROCESSINLINELABEL PSEUD REDACT \
+     TRSTACCRD TRSTAGRE TRSTASSUR TRSTCERT TRSTFWK TRSTMEC UPGRDLABEL",
+    // ActReason: purposes of use.
+    "BIORCH BTG CAREMGT CLINTRCH CLINTRCHNPC CLINTRCHPC CLINTRL CLMATTCH COC COVAUTH COVERAGE \
+     DISASTER DONAT DSRCH ELIGDTRM ELIGVER ENROLLM ERTREAT ETREAT FAMRQT FRAUD GOV HACCRED \
+     HCOMPL HDECD HDIRECT HDM HLEGAL HMARKT HOPERAT HOUTCOMS HPAYMT HPRGRP HQUALIMP HRESCH \
+     HSYSADMIN HTEST LABELING MEMADMIN METAMGT MILCDM MILDCRG PATADMIN PATRQT PATSFTY PERFMSR \
+     POARCH POPHLTH PRECLINTRCH PUBHLTH PWATRNY RECORDMGT REMITADV SUPNWK SYSDEV THREAT TRAIN \
+     TRANSRCH TREAT",
+    // ObservationValue: integrity.
+    "ABSTRED AGGRED ANONYED CLINAST CLINRPT CRYTOHASH DEVAST DEVRPT DIGSIG HCPAST HCPRPT \
+     HRELIABLE MAPPED MASKED PACQAST PACQRPT PATAST PATRPT PAYAST PAYRPT PROAST PRORPT PSEUDED \
+     REDACTED RELIABLE SDMAST SDMRPT SUBSETTED SYNTAC TRSLT UNCERTREL UNRELIABLE VERSIONED",
+];
+
+/// Whether a security label is a handling instruction, which restricts nothing.
+#[must_use]
+pub fn is_handling_code(code: &str) -> bool {
+    HANDLING_CODES.iter().flat_map(|codes| codes.split(' ')).any(|known| known == code)
+}
+
 /// What a resource says about access. Most say nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AccessMarks {
@@ -33,8 +61,17 @@ pub struct MergeMarks {
     pub records: BTreeSet<String>,
     /// Their consents.
     pub consents: Vec<Provision>,
-    /// Their labelled resources, with the labels.
-    pub labelled: Vec<(ResourceKey, Vec<String>)>,
+    /// Those of them that have labels.
+    pub labelled: Vec<LabelledRecord>,
+}
+
+/// A record of a merge that has labels.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct LabelledRecord {
+    /// Its labelled resources, with the labels.
+    pub resources: Vec<(ResourceKey, Vec<String>)>,
+    /// Its own consents. No other consent can open these labels.
+    pub consents: Vec<Provision>,
 }
 
 /// [`MergeMarks`] as attached to a state when it is read. They are never stored or sent, and they

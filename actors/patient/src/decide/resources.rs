@@ -11,7 +11,7 @@ use schema_types::clinical::{
 };
 use schema_types::ids::MessageDigest;
 use schema_types::patient::{DemographicsPatch, EncounterStatus, MonitoringPlan, Registration};
-use schema_types::privacy::AccessMarks;
+use schema_types::privacy::{AccessMarks, is_handling_code};
 use schema_types::time::Timestamp;
 
 use super::draft::Draft;
@@ -45,7 +45,7 @@ pub(super) fn decide_store_resources(
     let mut stored = plan.stored.into_iter();
     for (version, meaning) in plan.versions.iter().zip(meanings) {
         if version.outcome == WriteOutcome::Unchanged {
-            add_labels(draft, &version.key, meaning.marks.labels);
+            renew_marks(draft, &version.key, meaning.marks);
             continue;
         }
         if let Some(meta) = stored.next() {
@@ -114,13 +114,14 @@ pub(super) fn mark(draft: &mut Draft<'_>, key: &ResourceKey, marks: &AccessMarks
     }
 }
 
-/// Adds the labels of an unchanged resource that the release which stored it did not recognise.
-fn add_labels(draft: &mut Draft<'_>, key: &ResourceKey, labels: Vec<String>) {
-    if labels.is_empty() || draft.resource(key).is_none_or(|meta| meta.deleted) {
+/// Corrects the marks of an unchanged resource, which an earlier release may have read differently.
+/// A label that restricts is never removed.
+fn renew_marks(draft: &mut Draft<'_>, key: &ResourceKey, mut marks: AccessMarks) {
+    if draft.resource(key).is_none_or(|meta| meta.deleted) {
         return;
     }
-    let mut marks = draft.marks(key).cloned().unwrap_or_default();
-    marks.labels.extend(labels);
+    let known = draft.marks(key).into_iter().flat_map(|known| &known.labels);
+    marks.labels.extend(known.filter(|label| !is_handling_code(label)).cloned());
     marks.labels.sort_unstable();
     marks.labels.dedup();
     mark(draft, key, &marks);

@@ -4,7 +4,9 @@
 
 use std::sync::{Arc, OnceLock};
 
-use actors_core::access::{Ask, Authority, Facts, Grant, Judge, READ_ALERTS, SYSTEM_ROLE};
+use actors_core::access::{
+    Ask, Authority, Facts, Grant, Judge, PRIVACY_OFFICER_ROLE, READ_ALERTS, SYSTEM_ROLE,
+};
 use actors_core::consent::{self, Look};
 use actors_core::purpose::Needless;
 use actors_core::{AuditNote, ERASE, Entity, Header, RECORD_CONSENT, Rejection};
@@ -169,7 +171,8 @@ impl AccessControl {
         (stance != ConsentDecision::Deny || is_emergency).then_some(stance)
     }
 
-    /// A refusal of everybody keeps patients neither from their record nor from having it erased.
+    /// A refusal of everybody does not keep patients from reading their record, from getting a copy
+    /// through the privacy officer, or from having it erased.
     fn consent(
         &self,
         (request, grant): (AccessRequest<'_>, &Grant),
@@ -187,12 +190,14 @@ impl AccessControl {
             resource_type: note.resource_type(),
             now: self.now(),
         };
+        let gives_copy = note.action == AuditAction::Read && grant.has_role(PRIVACY_OFFICER_ROLE);
         let is_for_patient = note.operation == ERASE
-            || (request.purpose == PATIENT_REQUEST && grant.is_patient_of(entity, facts));
+            || (request.purpose == PATIENT_REQUEST
+                && (gives_copy || grant.is_patient_of(entity, facts)));
         if is_for_patient && !consent::refuses_by_name(&facts.consents, &look) {
             return ConsentDecision::Unstated;
         }
-        consent::decide(&facts.consents, &look)
+        consent::decide_for_record(facts, &look)
     }
 
     /// The labels within a state that somebody may not see, and those of what the purpose can do
@@ -202,14 +207,51 @@ impl AccessControl {
         request: AccessRequest<'_>,
         (entity, state): (&EntityId, &E::State),
     ) -> Vec<String> {
-        let mut labels = E::labels(state);
-        let note = AuditNote::new(AuditAction::Read, "labelled");
-        labels.retain(|label| {
-            let facts = || Facts { labels: vec![label.clone()], ..E::facts(entity, state) };
-            self.check(request, (entity, &note), facts).is_err()
-        });
+        let mut labels = self.withheld_parts::<E>(request, (entity, state));
         labels.extend(Needless::of(request.purpose).map(|needless| needless.label().to_owned()));
         labels
+    }
+
+    /// The names of the labelled parts of a state that somebody may not see.
+    pub(crate) fn withheld_parts<E: Entity>(
+        &self,
+        request: AccessRequest<'_>,
+        (entity, state): (&EntityId, &E::State),
+    ) -> Vec<String> {
+        let is_withheld = |facts: Facts| {
+            let note = AuditNote::new(AuditAction::Read, "labelled");
+            self.check(request, (entity, &note), || facts).is_err()
+        };
+        let parts = E::labelled_parts(state).into_iter();
+        parts.filter_map(|(name, facts)| is_withheld(facts).then_some(name)).collect()
+    }
+
+    /// The user who gives a command, without the scopes of an app: a user may change only what is
+    /// visible with these rights. `None` for a sending system, for the product itself, and on a
+    /// node for development, which cannot tell users from systems.
+    pub(crate) fn user_behind(
+        &self,
+        request: AccessRequest<'_>,
+        entity: &EntityId,
+    ) -> Option<Authority> {
+        let (Authority::Granted(grant), Some(judge)) = (request.authority, self.judge.get()) else {
+            return None;
+        };
+        let ask = Ask {
+            principal: request.principal,
+            grant,
+            purpose: request.purpose,
+            action: AuditAction::Update,
+            operation: "",
+            entity,
+            facts: &Facts { facilities: grant.facilities.clone(), ..Facts::default() },
+            consent: ConsentDecision::Unstated,
+        };
+        if is_report_of_system(judge.as_ref(), &ask) {
+            return None;
+        }
+        let grant = Grant { scopes: None, fhir_records: None, ..Grant::clone(grant) };
+        Some(Authority::Granted(Arc::new(grant)))
     }
 }
 

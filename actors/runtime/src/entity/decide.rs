@@ -242,6 +242,9 @@ impl<E: Entity> Decider<E> {
             false => None,
         };
         let written = E::labels_written(&self.state, &command);
+        // Policies decide who records a consent in a labelled record.
+        let is_blind =
+            consent_change != ConsentChange::Only && self.changes_withheld(node, &header, &command);
         let command = self.with_labels_kept(node, &header, command);
         let state = withheld.as_ref().unwrap_or(&self.state);
         let decided = E::decide_in_form(state, &context, command, node.core.barrier.form());
@@ -251,6 +254,9 @@ impl<E: Entity> Decider<E> {
             && let Err(denied) = self.check_access_to(node, &header, note, written)
         {
             return self.denied(node, &header, denied);
+        }
+        if is_blind {
+            return self.denied_by_label(node, &header, note);
         }
         if consent_change != ConsentChange::None
             && let Err(denied) = self.check_consent_change(node, &header, note)

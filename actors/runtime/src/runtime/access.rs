@@ -113,18 +113,35 @@ impl Runtime {
         self.access().check(request, (entity, &note), || facts).is_ok()
     }
 
-    /// Whether somebody may decide what becomes of a record whose patient keeps it from some: they
-    /// may where they could record its consents, and where there are none.
+    /// Whether somebody may merge a record into another or separate it again. A user must see all
+    /// of it and be able to record its consents. Sending systems always may.
     #[must_use]
     pub fn may_dispose<E: Entity>(
         &self,
         request: AccessRequest<'_>,
         (entity, state): (&EntityId, &E::State),
     ) -> bool {
+        if let Some(user) = self.user_behind(request, entity) {
+            let request = AccessRequest { authority: &user, ..request };
+            if !self.may_find::<E>(request, (entity, state))
+                || !self.access().withheld_parts::<E>(request, (entity, state)).is_empty()
+            {
+                return false;
+            }
+        } else if !request.authority.is_unproven() {
+            return true;
+        }
         let facts = E::facts(entity, state);
         let note = AuditNote::new(AuditAction::Update, RECORD_CONSENT);
         facts.consents.is_empty()
             || self.access().check_consent_change(request, (entity, &note), &facts).is_ok()
+    }
+
+    /// The rights by which a writer must see what it changes in a record: those of the user,
+    /// without the scopes of an app. `None` for sending systems, which need not see anything.
+    #[must_use]
+    pub fn user_behind(&self, request: AccessRequest<'_>, record: &EntityId) -> Option<Authority> {
+        self.access().user_behind(request, record)
     }
 
     /// Makes a patient's live row again if an earlier release wrote it with other access flags.

@@ -9,6 +9,7 @@ use schema_types::ids::{EntityId, EntityKind};
 use schema_wire::journal::{StoredBody, StoredResource};
 use serde_json::{Value, json};
 
+use super::linked::redact;
 use crate::subscriptions::creator;
 use crate::subscriptions::register::SUBSCRIPTION;
 
@@ -56,12 +57,12 @@ pub(crate) fn shown(
     }
 }
 
-/// What of a resource is shown for a purpose: without names where it does not need any.
+/// What of a resource is shown for a purpose: without the names or findings that it does not need.
 pub(crate) fn for_purpose(mut resource: Value, purpose: &str) -> Value {
     match Needless::of(purpose) {
         Some(Needless::Identity) => without_names(&mut resource),
-        // Whole resources are left out.
-        Some(Needless::Findings) | None => {}
+        Some(Needless::Findings) => redact::contained_findings(&mut resource),
+        None => {}
     }
     resource
 }

@@ -168,6 +168,8 @@ impl Intake<'_> {
             let knowledge = self.reading.knowledge_with(&incoming.authorities);
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             odd.warnings = message.warnings().iter().cloned().chain(found).collect();
+            // A conflict must be known before the message is quarantined as accepted in part.
+            may_defer_identity &= !odd.warnings.iter().any(Hl7Error::is_left_out);
             let mut plan = self.plan(payload, &knowledge, may_defer_identity).await?;
             if has_removed_items {
                 Box::pin(removed_results::leave_out(self.gateway, &mut plan)).await?;
@@ -218,7 +220,14 @@ impl Intake<'_> {
         };
         let (header, digest) = (&self.reading.header, self.sent.digest);
         let (message, plan) = (&self.reading.message, MessagePlan::default());
-        Planner { resolver, header, message, digest, plan, may_defer_identity }.plan(payload).await
+        let planner = Planner { resolver, header, message, digest, plan, may_defer_identity };
+        let plan = planner.plan(payload).await?;
+        for step in &plan.steps {
+            if let Command::Merge { retired, .. } = &step.command {
+                Box::pin(self.gateway.check_retires(self.caller, retired)).await?;
+            }
+        }
+        Ok(plan)
     }
 
     /// What it says as FHIR resources, in the same commits.
@@ -272,7 +281,8 @@ impl Intake<'_> {
             raw: Phi::new(self.sent.raw.to_vec()),
             content_type: CONTENT_TYPE.to_owned(),
         };
-        Ok(Some(Box::pin(quarantine::keep(self.gateway, self.caller, refused)).await?))
+        let kept = quarantine::keep_or_refile(self.gateway, self.caller, refused, true);
+        Ok(Some(Box::pin(kept).await?))
     }
 
     /// The name of the message: its control id, or what it says when it has none.
@@ -339,7 +349,8 @@ impl Intake<'_> {
             return Box::pin(self.note_only(named, mark, is_archived)).await;
         }
         let count = steps.len();
-        let curves = device_feed::curves(steps.iter().flat_map(PlannedCommand::observations));
+        let of = |step: &PlannedCommand| device_feed::curves_of(&step.patient, step.observations());
+        let curves: Vec<_> = steps.iter().flat_map(of).collect();
         let (mut changed, mut made) = (Vec::new(), MadeClaims::default());
         for (index, step) in steps.into_iter().enumerate() {
             let mark = (index + 1 == count).then_some(&mark);

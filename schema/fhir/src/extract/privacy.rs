@@ -3,13 +3,12 @@
 //! What a rule says beyond what can be enforced is never a reason to show more: a refusal then
 //! holds more widely, and an agreement does not hold.
 
-use schema_types::privacy::{AccessMarks, ConsentDecision, Provision};
+use schema_types::privacy::{AccessMarks, ConsentDecision, Provision, is_handling_code};
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
 use super::paths::{covered, text};
 use crate::reference::Reference;
-use crate::resource::Resource;
 
 /// Rules of one consent that are read (LIM-1); of more the whole record is refused.
 pub const PROVISIONS_MAX: usize = 64;
@@ -32,11 +31,33 @@ const LOOKS: [&str; 3] = ["access", "use", "disclose"];
 /// Elements of a rule that narrow it by what is not known when somebody asks.
 const NOT_ENFORCED: [&str; 3] = ["code", "data", "dataPeriod"];
 
+/// The roles of a consent's actor that keeps the data, in lower case.
+const CUSTODIANS: [&str; 3] = ["cst", "custodian", "datacustodian"];
+/// The other roles of actors that do not receive the data, in lower case.
+const SOURCES: [&str; 16] = [
+    "aut",
+    "authen",
+    "author",
+    "consenter",
+    "conswit",
+    "datacollector",
+    "datasubject",
+    "ent",
+    "grantor",
+    "inf",
+    "informant",
+    "la",
+    "pat",
+    "rct",
+    "sbj",
+    "wit",
+];
+
 /// What a resource says about access; `None` for a consent with more rules or names than are read.
-pub(super) fn marks(resource: &Resource) -> Option<AccessMarks> {
-    let value = resource.value();
-    let labels = labels(value);
-    let is_consent = resource.resource_type() == "Consent" && is_in_force(value);
+#[must_use]
+pub fn access_marks(value: &Value) -> Option<AccessMarks> {
+    let labels = security_labels(value);
+    let is_consent = text(value, "resourceType") == "Consent" && is_in_force(value);
     let consent = if is_consent { Some(consent(value)?) } else { None };
     let consent = match has_scope(value, &["research"]) {
         true => consent.and_then(research_refusal),
@@ -49,55 +70,78 @@ fn list(value: Option<&Value>) -> &[Value] {
     value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Labels that ask for more care than any clinical record does. A Bundle has those of its entries.
-fn labels(value: &Value) -> Vec<String> {
-    let entries = if text(value, "resourceType") == "Bundle" { value.get("entry") } else { None };
-    let within = list(entries).iter().filter_map(|entry| entry.get("resource"));
-    let codes = std::iter::once(value).chain(within).flat_map(own_labels);
-    let mut labels: Vec<String> = codes.map(str::to_owned).collect();
+/// The labels that restrict a resource, including those of the resources inside it.
+#[must_use]
+pub fn security_labels(value: &Value) -> Vec<String> {
+    let mut labels = Vec::new();
+    collect_labels(value, &mut labels);
     labels.sort_unstable();
     labels.dedup();
     labels
 }
 
-/// The labels in `meta.security` and in the elements that documents have for them.
-fn own_labels(value: &Value) -> Vec<&str> {
-    let mut labels: Vec<&str> =
-        list(value.pointer("/meta/security")).iter().filter_map(label).collect();
+/// Recurses as deeply as JSON may be nested.
+fn collect_labels(value: &Value, labels: &mut Vec<String>) {
+    let security = value.get("meta").and_then(|meta| meta.get("security"));
+    labels.extend(list(security).iter().filter_map(label));
     match text(value, "resourceType") {
         "DocumentReference" => {
-            let concepts = list(value.get("securityLabel")).iter();
-            let codings = concepts.flat_map(|concept| list(concept.get("coding")));
-            labels.extend(codings.filter_map(document_label));
+            labels.extend(list(value.get("securityLabel")).iter().flat_map(document_labels));
         }
-        "Composition" => labels.extend(restriction(text(value, "confidentiality"))),
+        "Composition" => labels.extend(confidentiality(text(value, "confidentiality"))),
+        "Bundle" => {
+            let entries = list(value.get("entry")).iter().filter_map(|one| one.get("resource"));
+            entries.for_each(|resource| collect_labels(resource, labels));
+        }
         _ => {}
     }
-    labels
+    list(value.get("contained")).iter().for_each(|resource| collect_labels(resource, labels));
 }
 
-fn restriction(code: &str) -> Option<&str> {
-    matches!(code, "R" | "V").then_some(code)
+/// The label for a confidentiality code or its name, in any case. `RE`, `UC` and `VR` are the codes
+/// of HL7 v2.3. An unknown code restricts, and is its own label.
+fn confidentiality(code: &str) -> Option<String> {
+    let code = code.trim().to_ascii_uppercase();
+    match code.split_whitespace().next()? {
+        "U" | "UC" | "L" | "M" | "N" | "LOW" | "MODERATE" | "NORMAL" | "USUAL" | "UNRESTRICTED"
+        | "NONE" | "NOT" => None,
+        "R" | "RE" | "RESTRICTED" => Some("R".to_owned()),
+        "V" | "VR" | "VERY" => Some("V".to_owned()),
+        _ => (!is_handling_code(&code)).then_some(code),
+    }
 }
 
-fn label(coding: &Value) -> Option<&str> {
-    let code = text(coding, "code");
+/// Like [`confidentiality`], where the code may mean something else: only `R` and `V` restrict.
+fn stated_restriction(code: &str) -> Option<String> {
+    confidentiality(code).filter(|label| matches!(label.as_str(), "R" | "V"))
+}
+
+fn label(coding: &Value) -> Option<String> {
+    let code = text(coding, "code").trim();
     match text(coding, "system") {
-        CONFIDENTIALITY => restriction(code),
-        SENSITIVITY => (!code.is_empty()).then_some(code),
+        CONFIDENTIALITY | CONFIDENTIALITY_OID | DOCUMENT_CONFIDENTIALITY => confidentiality(code),
+        SENSITIVITY => (!code.is_empty() && !is_handling_code(code)).then(|| code.to_owned()),
+        "" => stated_restriction(code),
         _ => None,
     }
 }
 
-/// Documents also come with the codes of TXA-18 (`RE` and `VR` in HL7 v2.3), with the OID that CDA
-/// uses, or without a code system.
-fn document_label(coding: &Value) -> Option<&str> {
-    match (text(coding, "system"), text(coding, "code")) {
-        (DOCUMENT_CONFIDENTIALITY, "RE") => Some("R"),
-        (DOCUMENT_CONFIDENTIALITY, "VR") => Some("V"),
-        (DOCUMENT_CONFIDENTIALITY | CONFIDENTIALITY_OID | "", code) => restriction(code),
+/// The labels of one `securityLabel`. Without a code its text restricts, unless it names a level
+/// that does not.
+fn document_labels(concept: &Value) -> Vec<String> {
+    let codings = list(concept.get("coding"));
+    let is_coded = codings.iter().any(|coding| !text(coding, "code").is_empty());
+    let displays = codings.iter().map(|coding| text(coding, "display"));
+    let of_words = |words: &str| {
+        let is_unknown = !is_coded && confidentiality(words).is_some();
+        stated_restriction(words).or_else(|| is_unknown.then(|| "R".to_owned()))
+    };
+    let of_coding = |coding: &Value| match text(coding, "system") {
+        "" => confidentiality(text(coding, "code")),
         _ => label(coding),
-    }
+    };
+    let words = displays.chain([text(concept, "text")]).filter_map(of_words);
+    codings.iter().filter_map(of_coding).chain(words).collect()
 }
 
 fn codes(codeables: &[Value]) -> impl Iterator<Item = &str> {
@@ -160,7 +204,11 @@ fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Prov
     }
     let mut actions = codes(list(value.get("action"))).peekable();
     let is_about_looks = actions.peek().is_none() || actions.any(|code| LOOKS.contains(&code));
-    let is_narrower = NOT_ENFORCED.iter().any(|name| value.get(*name).is_some());
+    let stated = list(value.get("actor"));
+    let actors = recipients(stated)?;
+    let is_narrower = NOT_ENFORCED.iter().any(|name| value.get(*name).is_some())
+        || stated.iter().any(|actor| has_role(actor, &SOURCES))
+        || (actors.is_empty() && !stated.is_empty());
     let holds = is_about_looks && !(is_narrower && stance == ConsentDecision::Permit);
     let stance = if holds { stance } else { ConsentDecision::Unstated };
     if stance == ConsentDecision::Unstated && exceptions.is_empty() {
@@ -172,7 +220,7 @@ fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Prov
         stance,
         from: period.map_or(Timestamp::MIN, |period| period.begin),
         until: period.map_or(Timestamp::MAX, |period| period.end),
-        actors: bounded(list(value.get("actor")).iter().filter_map(actor))?,
+        actors,
         purposes: coded("purpose")?,
         labels: coded("securityLabel")?,
         resource_types: coded("class")?,
@@ -180,18 +228,35 @@ fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Prov
     }))
 }
 
-/// The name of whom a rule is about: an identifier before an id, as people have at their provider.
-/// Somebody at another server is nobody here of the same id.
-fn actor(value: &Value) -> Option<String> {
-    let reference = value.get("reference")?;
+fn has_role(actor: &Value, roles: &[&str]) -> bool {
+    let role = actor.get("role").map(std::slice::from_ref).unwrap_or_default();
+    let mut names = codes(role).chain(role.iter().map(|role| text(role, "text")));
+    names.any(|name| roles.iter().any(|role| name.eq_ignore_ascii_case(role)))
+}
+
+/// The names of the actors that a rule permits or refuses access; `None` if there are too many.
+fn recipients(actors: &[Value]) -> Option<Vec<String>> {
+    let receives = |actor: &&Value| !has_role(actor, &CUSTODIANS) && !has_role(actor, &SOURCES);
+    let references = actors.iter().filter(receives).filter_map(|actor| actor.get("reference"));
+    (actors.len() <= NAMES_MAX).then(|| references.flat_map(names).collect())
+}
+
+/// The identifier and the id of a reference, or its display if it has neither.
+fn names(reference: &Value) -> Vec<String> {
     let identifier = reference.pointer("/identifier/value").and_then(Value::as_str);
     let stated = text(reference, "reference");
-    let id = || match Reference::from_text(stated).kept_here().id() {
+    let id = match Reference::from_text(stated).kept_here().id() {
         Some(id) => Some(id.to_owned()),
-        None => stated.rsplit('/').next().filter(|id| !id.is_empty()).map(str::to_owned),
+        None => {
+            let unversioned = stated.split("/_history/").next().unwrap_or(stated);
+            unversioned.rsplit('/').next().filter(|id| !id.is_empty()).map(str::to_owned)
+        }
     };
-    let display = || reference.get("display")?.as_str().map(str::to_owned);
-    identifier.map(str::to_owned).or_else(id).or_else(display)
+    let mut names: Vec<String> = identifier.map(str::to_owned).into_iter().chain(id).collect();
+    if names.is_empty() {
+        names.extend(reference.get("display").and_then(Value::as_str).map(str::to_owned));
+    }
+    names
 }
 
 fn bounded(names: impl Iterator<Item = impl Into<String>>) -> Option<Vec<String>> {
@@ -205,12 +270,8 @@ mod tests {
 
     use super::*;
 
-    fn marks_of(value: Value) -> Option<AccessMarks> {
-        marks(&Resource::from_value(value).unwrap())
-    }
-
     fn consent_of(provision: &Value) -> Option<AccessMarks> {
-        marks_of(json!({
+        access_marks(&json!({
             "resourceType": "Consent", "status": "active",
             "scope": { "coding": [{ "code": "patient-privacy" }] },
             "patient": { "reference": "Patient/p1" }, "provision": provision,
@@ -236,7 +297,7 @@ mod tests {
     #[test]
     fn a_research_consent_can_only_refuse_research() {
         let of = |kind: &str| {
-            let marks = marks_of(json!({
+            let marks = access_marks(&json!({
                 "resourceType": "Consent", "status": "active", "provision": { "type": kind },
                 "scope": { "coding": [{ "code": "research" }] },
             }));
@@ -268,17 +329,49 @@ mod tests {
             coding(CONFIDENTIALITY, "N"),
             coding(CONFIDENTIALITY, "R"),
             coding("urn:own", "X"),
+            coding(SENSITIVITY, "NOREUSE"),
+            coding(SENSITIVITY, "SUBSETTED"),
+            coding(SENSITIVITY, "TREAT"),
             coding(SENSITIVITY, "ETH"),
             coding(SENSITIVITY, "ETH"),
         ];
         let found =
-            marks_of(json!({ "resourceType": "Condition", "meta": { "security": security } }));
+            access_marks(&json!({ "resourceType": "Condition", "meta": { "security": security } }));
         assert_eq!(found.unwrap().labels, ["ETH", "PSY", "R"]);
     }
 
     #[test]
+    fn a_contained_document_and_the_text_of_its_label_restrict() {
+        let cells =
+            [("Restricted", "R"), ("very restricted", "V"), ("Sealed", "R"), ("Normal", "")];
+        for (words, wanted) in cells {
+            let label = json!([{ "text": words }]);
+            let document = json!({ "resourceType": "DocumentReference", "securityLabel": label });
+            let container = json!({ "resourceType": "Observation", "contained": [document] });
+            assert_eq!(security_labels(&container).join(" "), wanted, "{words}");
+        }
+    }
+
+    #[test]
+    fn a_custodian_is_no_recipient() {
+        let actor = |role: &str, reference: &str| {
+            let role = json!({ "coding": [{ "code": role }] });
+            json!({ "role": role, "reference": { "reference": reference } })
+        };
+        let (custodian, ada) = (actor("CST", "Organization/h"), actor("PRCP", "Practitioner/ada"));
+        let actors = |kind: &str, actors: &[&Value]| {
+            let marks = consent_of(&json!({ "type": kind, "actor": actors }));
+            marks.unwrap().consent.map(|rule| rule.actors.join(" "))
+        };
+        assert_eq!(actors("deny", &[&custodian]).as_deref(), Some(""), "everybody");
+        assert_eq!(actors("permit", &[&custodian]), None);
+        assert_eq!(actors("permit", &[&custodian, &ada]).as_deref(), Some("ada"));
+        assert_eq!(actors("permit", &[&actor("AUT", "Practitioner/eve"), &ada]), None);
+    }
+
+    #[test]
     fn documents_are_labelled_by_their_own_elements() {
-        let labels = |value: Value| marks_of(value).unwrap().labels.join(" ");
+        let labels = |value: Value| access_marks(&value).unwrap().labels.join(" ");
         let cells = [
             (CONFIDENTIALITY, "V", "V"),
             (CONFIDENTIALITY, "N", ""),
@@ -286,6 +379,8 @@ mod tests {
             (DOCUMENT_CONFIDENTIALITY, "R", "R"),
             (DOCUMENT_CONFIDENTIALITY, "VR", "V"),
             (DOCUMENT_CONFIDENTIALITY, "U", ""),
+            (DOCUMENT_CONFIDENTIALITY, "r", "R"),
+            (DOCUMENT_CONFIDENTIALITY, "OURS", "OURS"),
             (SENSITIVITY, "PSY", "PSY"),
             ("urn:own", "R", ""),
         ];

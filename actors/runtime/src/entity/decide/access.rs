@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use actors_core::{AuditNote, Authority, Entity, Facts, Header, Rejection};
 use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::error_code::ErrorCode;
 
 use super::{Decided, Decider, UnitParts};
 use crate::entity::access::AccessRequest;
@@ -78,6 +79,23 @@ impl<E: Entity> Decider<E> {
         self.check_access(node, header, &AuditNote::new(AuditAction::Read, "search")).is_ok()
     }
 
+    /// Whether a user's command would change or delete something that is withheld from the user.
+    pub(super) fn changes_withheld(
+        &self,
+        node: &NodeContext,
+        header: &Header,
+        command: &E::Command,
+    ) -> bool {
+        let request = AccessRequest::of(header);
+        if E::is_question(command) || request.is_emergency() || E::labels(&self.state).is_empty() {
+            return false;
+        }
+        let Some(user) = node.access.user_behind(request, self.entity()) else { return false };
+        let request = AccessRequest { authority: &user, ..request };
+        let parts = node.access.withheld_parts::<E>(request, (self.entity(), &self.state));
+        !parts.is_empty() && E::changes_parts(&self.state, command, &parts)
+    }
+
     /// The command as somebody may give it who does not see all labels.
     pub(super) fn with_labels_kept(
         &self,
@@ -118,6 +136,17 @@ impl<E: Entity> Decider<E> {
             decided.outcome = Err(unknown.into());
         }
         Ok(decided)
+    }
+
+    /// The denial of a command that would change something withheld.
+    pub(super) fn denied_by_label(
+        &self,
+        node: &NodeContext,
+        header: &Header,
+        note: &AuditNote,
+    ) -> Result<Decided<E::Reply>, SubmitError> {
+        let reason = "no policy allows this";
+        self.denied(node, header, Rejection::denied(ErrorCode::AccessDenied, reason, note.clone()))
     }
 
     /// A refusal with its record.

@@ -11,6 +11,7 @@ use actors_patient::Patient;
 use actors_patient::command::Command;
 use actors_runtime::{SubmitError, load};
 use schema_drafts::{DraftName, linked};
+use schema_fhir::extract::security_labels;
 use schema_fhir::render::encounter_id;
 use schema_hl7::message::{FieldPart, Segment};
 use schema_hl7::time::SourceZone;
@@ -181,6 +182,9 @@ impl ResourceMaker<'_> {
             let content = said.get("content").filter(|_| matches!(trigger, "T05" | "T06")).cloned();
             self.lay(&mut drafts, (resource, located), (said, defaults), stated_at);
             append(&mut drafts, located, content);
+            if resource.resource_type == "DocumentReference" {
+                self.inherit_labels(&mut drafts, &located.id, &renamed).await?;
+            }
         }
         // After all others, so that an item's own segments take precedence.
         for Settled { resource, others, .. } in &all {
@@ -190,6 +194,30 @@ impl ResourceMaker<'_> {
             }
         }
         Ok(drafts)
+    }
+
+    /// Gives a document without TXA-18 the labels of the document that it amends or replaces.
+    async fn inherit_labels(
+        &self,
+        drafts: &mut Drafts,
+        id: &str,
+        links: &Renamed,
+    ) -> Result<(), SubmitError> {
+        let draft = drafts.find("DocumentReference", id);
+        let Some(draft) = draft.filter(|draft| !draft.body.contains_key("securityLabel")) else {
+            return Ok(());
+        };
+        for link in links.values().flatten() {
+            let Some(parent) = link.strip_prefix("DocumentReference/") else { continue };
+            let place = ("DocumentReference", parent);
+            let owner = derived::keeper(self.gateway, self.snapshot, place).await?;
+            let Some(owner) = owner else { continue };
+            let stored = derived::known(self.snapshot, &owner, place).await?;
+            if let Some(body) = stored.and_then(|stored| stored.body) {
+                draft.label(security_labels(&body).iter());
+            }
+        }
+        Ok(())
     }
 
     /// Adds the findings and notes among the segments of one person.

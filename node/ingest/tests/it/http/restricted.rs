@@ -1,6 +1,9 @@
 //! Consents and labels across merges, writes by refused users, restricted patients and documents,
 //! and the roles `billing`, `patient` and `researcher`.
 
+mod changes;
+mod marks;
+
 use actors_core::resource::{ResourceFacts, WriteMode};
 use actors_patient::Patient;
 use actors_patient::command::{Command, ResourceWrite};
@@ -19,7 +22,7 @@ const AT: &str = "2026-11-23T08:00:00Z";
 const CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
 const PULSES: &str = "/api/v1/query?q=select%20heart_rate%20from%20patients";
 /// Name, roles and purpose of use.
-const USERS: [(&str, &[&str], &str); 7] = [
+const USERS: [(&str, &[&str], &str); 8] = [
     ("dana", &["clinician"], "TREAT"),
     ("rex", &["clinician"], "TREAT"),
     ("lena", &["clinician", "labelled-records"], "TREAT"),
@@ -27,6 +30,7 @@ const USERS: [(&str, &[&str], &str); 7] = [
     ("bill", &["billing"], "HPAYMT"),
     ("rita", &["researcher"], "HRESCH"),
     ("ada", &["patient"], "PATRQT"),
+    ("olga", &["privacy-officer"], "PATRQT"),
 ];
 
 /// A secured node on which all [`USERS`] are logged in.
@@ -36,14 +40,18 @@ struct Site {
 }
 
 impl Site {
-    /// `ada` is the patient `p2`.
+    /// `ada` is the patient `p2`, and the Practitioner of each user is `dr-` and the name.
     async fn secure(node: Node) -> Self {
         let password = "correct horse battery";
         let account = |(seed, (name, roles, _)): (u64, (&str, &[&str], &str))| {
             let roles = roles.iter().map(|&role| role.to_owned()).collect();
             let rights = Rights { roles, ..Rights::default() };
             let account = Account::new(name.to_owned(), password, rights, &SeededRng::new(seed));
-            Account { record: "p2".to_owned(), ..account.unwrap() }
+            Account {
+                record: "p2".to_owned(),
+                practitioner: format!("dr-{name}"),
+                ..account.unwrap()
+            }
         };
         let accounts: Vec<Account> = (1..).zip(USERS).map(account).collect();
         let node = node.guarded(Directory { account: accounts.clone(), ..Directory::default() });
@@ -71,7 +79,8 @@ impl Site {
 
     async fn sees(&self, who: &str, path: &str, word: &str) -> bool {
         let answer = self.get(who, path).await;
-        answer.status == 200 && answer.text.contains(word)
+        // A search repeats its parameters in its links.
+        answer.status == 200 && answer.text.replace(path, "").contains(word)
     }
 }
 
@@ -86,6 +95,19 @@ fn refusal(patient: &str, user: Option<&str>) -> Value {
         "scope": { "coding": [{ "code": "patient-privacy" }] },
         "category": [{ "text": "privacy" }], "policyRule": { "text": "house rules" },
         "patient": { "reference": format!("Patient/{patient}") }, "provision": provision,
+    })
+}
+
+fn permit(patient: &str, user: &str) -> Value {
+    let mut consent = refusal(patient, Some(user));
+    consent["provision"]["type"] = json!("permit");
+    consent
+}
+
+fn condition(id: &str, patient: &str) -> Value {
+    json!({
+        "resourceType": "Condition", "id": id, "code": { "text": "secret" },
+        "subject": { "reference": format!("Patient/{patient}") },
     })
 }
 
