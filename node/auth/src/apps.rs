@@ -7,11 +7,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::{no_keys, tenant_or};
 use crate::keys;
-use crate::scope::{Context, Scope};
+use crate::scope::{self, Context, Scope, standard};
 
-/// Scopes that give no access to data.
-pub const CONTEXT_SCOPES: [&str; 6] =
-    ["openid", "fhirUser", "launch", "launch/patient", "online_access", "offline_access"];
+/// Scopes that are not for resources.
+pub const CONTEXT_SCOPES: [&str; 7] = [
+    "openid",
+    "fhirUser",
+    "profile",
+    "launch",
+    "launch/patient",
+    "online_access",
+    "offline_access",
+];
+/// Scopes that identify the user's FHIR resource; `profile` is the name in SMART version 1.
+pub const USER_SCOPES: [&str; 2] = ["fhirUser", "profile"];
 /// Purposes of use for which an app can be registered (HL7 v3 PurposeOfUse).
 const PURPOSES: [&str; 5] = ["TREAT", "HOPERAT", "HPAYMT", "HRESCH", "PATRQT"];
 /// Longest `client_id`, bytes (LIM-1).
@@ -86,13 +95,18 @@ impl RegisteredApp {
     pub fn grantable(&self, requested: &str) -> Vec<String> {
         let mut granted: Vec<String> = Vec::new();
         for word in requested.split_whitespace() {
-            for scope in narrowed(word, &self.scopes) {
+            for scope in narrowed(&standard(word), &self.scopes) {
                 if !granted.contains(&scope) {
                     granted.push(scope);
                 }
             }
         }
         granted
+    }
+
+    /// Its registered scopes that are standard, but not supported.
+    pub(crate) fn unsupported_scopes(&self) -> impl Iterator<Item = &str> {
+        self.scopes.split_whitespace().filter(|word| is_unsupported(word))
     }
 
     pub(crate) fn check(&self) -> Result<(), String> {
@@ -111,7 +125,9 @@ impl RegisteredApp {
         if !self.launch_url.is_empty() && !is_protected_url(&self.launch_url) {
             return wrong("launch_url must use https, or http on a loopback address");
         }
-        let is_known = |word: &&str| CONTEXT_SCOPES.contains(word) || access(word).is_some();
+        let is_known = |word: &&str| {
+            CONTEXT_SCOPES.contains(word) || is_unsupported(word) || access(word).is_some()
+        };
         if let Some(word) = self.scopes.split_whitespace().find(|word| !is_known(word)) {
             return wrong(&format!("{word:?} is not a scope that an app can be granted"));
         }
@@ -166,23 +182,9 @@ fn access(word: &str) -> Option<Scope<'_>> {
     Scope::parse(word).filter(|scope| scope.context != Context::System)
 }
 
-/// The scope that allows what both allow.
-fn intersection(left: &Scope<'_>, right: &Scope<'_>) -> Option<String> {
-    let resource_type = match (left.resource_type, right.resource_type) {
-        ("*", one) | (one, "*") => one,
-        (one, another) if one == another => one,
-        _ => return None,
-    };
-    let actions: String = left.actions.chars().filter(|c| right.actions.contains(*c)).collect();
-    let filter = match (left.filter, right.filter) {
-        ("", "") => String::new(),
-        ("", one) | (one, "") => format!("?{one}"),
-        (one, another) if one == another => format!("?{one}"),
-        (one, another) => format!("?{one}&{another}"),
-    };
-    let context = if left.context == Context::Patient { "patient" } else { "user" };
-    let word = format!("{context}/{resource_type}.{actions}{filter}");
-    (left.context == right.context && access(&word).is_some()).then_some(word)
+fn is_unsupported(word: &str) -> bool {
+    matches!(word, "email" | "address" | "phone")
+        || (word.starts_with("launch/") && !CONTEXT_SCOPES.contains(&word))
 }
 
 /// Whether the scopes in `limits` allow all that `word` does.
@@ -199,9 +201,7 @@ fn narrowed(word: &str, limits: &str) -> Vec<String> {
     if is_covered(word, limits) {
         return vec![word.to_owned()];
     }
-    let Some(scope) = access(word) else { return Vec::new() };
-    let limits = limits.split_whitespace().filter_map(access);
-    limits.filter_map(|limit| intersection(&scope, &limit)).collect()
+    scope::narrowed(word, &limits.split_whitespace().filter_map(access).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
@@ -252,6 +252,9 @@ mod tests {
         {
             assert!(app(name, json!(value)).check().is_err(), "{name}");
         }
+        let standard = app("scopes", json!("openid profile email launch/encounter"));
+        assert_eq!(standard.check(), Ok(()));
+        assert_eq!(standard.grantable(&standard.scopes), ["openid", "profile"]);
         let app = app("launch_url", json!(""));
         assert!(app.has_origin("https://app.example") && !app.has_origin("https://app.exam"));
     }

@@ -2,6 +2,8 @@
 
 use schema_types::error_code::ErrorCode;
 
+use crate::token::ASSERTION_SECONDS_MAX;
+
 /// Why authentication failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -17,6 +19,9 @@ pub enum Refusal {
     /// The token's time is over.
     #[error("the token has expired")]
     Expired,
+    /// A correctly signed client assertion expires too late.
+    #[error("a client assertion must expire within {} seconds", ASSERTION_SECONDS_MAX)]
+    Lifetime,
     /// The session was ended.
     #[error("the session was ended")]
     Revoked,
@@ -35,9 +40,12 @@ impl Refusal {
         match self {
             Self::Login => ErrorCode::LoginRefused,
             Self::Roles => ErrorCode::AccessDenied,
-            Self::Missing | Self::Token | Self::Expired | Self::Revoked | Self::Suspended => {
-                ErrorCode::NotAuthenticated
-            }
+            Self::Missing
+            | Self::Token
+            | Self::Expired
+            | Self::Lifetime
+            | Self::Revoked
+            | Self::Suspended => ErrorCode::NotAuthenticated,
         }
     }
 }

@@ -2,6 +2,7 @@
 //! what policies allow.
 
 mod decision;
+mod notation;
 
 use actors_core::Grant;
 use percent_encoding::percent_decode_str;
@@ -9,6 +10,7 @@ use schema_r4::definitions::resource_types;
 use schema_r4::search::{Handling, Query};
 
 pub(crate) use decision::reaches;
+pub(crate) use notation::standard;
 
 /// Scopes that one token may name (LIM-1).
 pub const SCOPES_MAX: usize = 256;
@@ -144,6 +146,29 @@ impl<'a> Scope<'a> {
             |letter| limits.iter().any(|limit| limit.actions.contains(letter) && is_wider(limit));
         self.actions.chars().all(is_allowed)
     }
+
+    /// The scope that allows what both allow.
+    fn intersection(&self, other: &Scope<'_>) -> Option<String> {
+        let resource_type = match (self.resource_type, other.resource_type) {
+            ("*", one) | (one, "*") => one,
+            (one, another) if one == another => one,
+            _ => return None,
+        };
+        let actions: String = self.actions.chars().filter(|c| other.actions.contains(*c)).collect();
+        let filter = match (self.filter, other.filter) {
+            ("", "") => String::new(),
+            ("", one) | (one, "") => format!("?{one}"),
+            (one, another) if one == another => format!("?{one}"),
+            (one, another) => format!("?{one}&{another}"),
+        };
+        let context = match self.context {
+            Context::Patient => "patient",
+            Context::User => "user",
+            Context::System => "system",
+        };
+        let word = format!("{context}/{resource_type}.{actions}{filter}");
+        (self.context == other.context && Scope::parse(&word).is_some()).then_some(word)
+    }
 }
 
 /// SMART requires the letters in the order of `cruds`, each once.
@@ -152,22 +177,40 @@ fn is_in_order(letters: &str) -> bool {
     !letters.is_empty() && letters.chars().all(|letter| rest.any(|known| known == letter))
 }
 
-/// The valid resource scopes among the words of a token or a request.
+/// The valid resource scopes among the words of a token or a request, in the standard notation.
 #[must_use]
 pub fn clinical(words: &str) -> Vec<String> {
-    let clinical = words.split_whitespace().filter(|word| Scope::parse(word).is_some());
-    clinical.take(SCOPES_MAX).map(str::to_owned).collect()
+    let words = words.split_whitespace().map(standard);
+    words.filter(|word| Scope::parse(word).is_some()).take(SCOPES_MAX).map(Into::into).collect()
 }
 
 /// Whether the words include a SMART scope, valid or not. Such a token is restricted to its valid
 /// resource scopes, even if it has none.
 pub(crate) fn is_bound(words: &str) -> bool {
-    let is_smart = |word: &str| {
-        let first = word.split('/').next();
-        matches!(first, Some("launch" | "fhirUser"))
-            || word.contains('/') && matches!(first, Some("patient" | "user" | "system"))
-    };
-    words.split_whitespace().any(is_smart)
+    words.split_whitespace().any(notation::is_smart)
+}
+
+/// The part of a scope that `limits` allow.
+pub(crate) fn narrowed(word: &str, limits: &[Scope<'_>]) -> Vec<String> {
+    match Scope::parse(word) {
+        Some(scope) if scope.is_covered_by(limits) => vec![word.to_owned()],
+        Some(scope) => limits.iter().filter_map(|limit| scope.intersection(limit)).collect(),
+        None => Vec::new(),
+    }
+}
+
+/// A grant with no more than both its own scopes and the requested ones allow. A request without
+/// any SMART scope leaves it as it is.
+pub(crate) fn bound(grant: Grant, requested: &str) -> Grant {
+    if !is_bound(requested) {
+        return grant;
+    }
+    let mut scopes = clinical(requested);
+    if grant.scopes.is_some() {
+        let limits: Vec<Scope<'_>> = Scope::all(&grant).collect();
+        scopes = scopes.iter().flat_map(|word| narrowed(word, &limits)).take(SCOPES_MAX).collect();
+    }
+    Grant { scopes: Some(scopes), ..grant }
 }
 
 /// Whether the scopes of `grant` allow all that those of `other` do.

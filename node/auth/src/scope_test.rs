@@ -113,3 +113,39 @@ fn several_scopes_together_cover_another() {
     assert!(!includes(&limits, &another) && !includes(&limits, &Grant::default()));
     assert!(includes(&Grant::default(), &limits));
 }
+
+#[test]
+fn scopes_in_other_notations_are_understood_or_grant_nothing() {
+    for (word, wanted) in [
+        ("http://smarthealthit.org/fhir/scopes/patient/Observation.rs", "patient/Observation.rs"),
+        ("http://smarthealthit.org/FHIR/scopes/user/*.read", "user/*.read"),
+        ("patient.Observation.read", "patient/Observation.read"),
+        ("system.all.all", "system/*.*"),
+        ("user.Observation.rs?code=a.b", "user/Observation.rs?code=a.b"),
+        ("launch.patient", ""),
+        ("patient.Observations.read", ""),
+        ("patient-Observation.read", ""),
+        ("Patient/Observation.rs", ""),
+        ("patient%2FObservation.rs", ""),
+        ("api://medulla/patient.all.read", ""),
+        ("openid,patient/Observation.rs", ""),
+        ("https://smarthealthit.org/fhir/scopes/x", ""),
+    ] {
+        assert!(is_bound(word), "{word}");
+        assert_eq!(clinical(word).join(" "), wanted, "{word}");
+    }
+    assert!(!is_bound("User.Read User.Read.All user_impersonation https://api.example/user/read"));
+}
+
+#[test]
+fn requested_scopes_stay_within_the_registered_ones() {
+    for (requested, wanted) in [
+        ("", "system/*.rs"),
+        ("system/*.cruds", "system/*.rs"),
+        ("system/Patient.read system/Patient.c", "system/Patient.read"),
+        ("user/*.rs", ""),
+    ] {
+        let granted = bound(grant("system/*.rs"), requested).scopes.unwrap();
+        assert_eq!(granted.join(" "), wanted, "{requested}");
+    }
+}

@@ -16,7 +16,7 @@ use schema_types::ids::{PrincipalId, TenantId};
 use crate::directory::Directory;
 use crate::openid::ProviderClient;
 use crate::refusal::Refusal;
-use crate::scope;
+use crate::scope::bound;
 use crate::site_names::SiteNames;
 use crate::tls::ServerFiles;
 use crate::token::{self, ASSERTION_SECONDS_MAX, LEEWAY_SECONDS, SessionClaims};
@@ -267,7 +267,7 @@ impl Security {
         let directory = self.directory();
         let holder = directory.certificate.iter().find(|one| one.name == name);
         let holder = holder.ok_or(Refusal::Missing)?;
-        let grant = Arc::new(holder.rights.grant(&self.site.tenant));
+        let grant = Arc::new(holder.rights.system_grant(&self.site.tenant));
         let times = (0, u64::MAX, u64::MAX);
         let identity = Identity::new((PrincipalId::new(name), grant), name.to_owned(), times);
         self.check_living(&identity)?;
@@ -281,6 +281,9 @@ impl Security {
     pub fn check_living(&self, identity: &Identity) -> Result<(), Refusal> {
         if self.now() >= identity.expires_at {
             return Err(Refusal::Expired);
+        }
+        if self.is_locked_provider_user(identity.principal.as_str()) {
+            return Err(Refusal::Revoked);
         }
         let memory = self.memory();
         // Whoever signs in again may come back; clocks of nodes differ.
@@ -350,7 +353,7 @@ impl Security {
     }
 
     /// A token for a system that signs (`private_key_jwt`), bound by the scopes that it asks for;
-    /// without any it has all its rights.
+    /// without any it has those of its registration.
     ///
     /// # Errors
     /// [`Refusal`]; an assertion counts once.
@@ -378,7 +381,7 @@ impl Security {
         let read = client.read(assertion, &audiences, now)?;
         let token_id = read.token_id.ok_or(Refusal::Token)?;
         self.use_once((id.clone(), token_id), now + 2 * ASSERTION_SECONDS_MAX)?;
-        let grant = bound(client.rights.grant(&self.site.tenant), scopes);
+        let grant = bound(client.rights.system_grant(&self.site.tenant), scopes);
         self.issue(&id, grant, (now, SYSTEM_SECONDS_MAX))
     }
 
@@ -476,12 +479,6 @@ impl Security {
     pub fn revoked(&self) -> BTreeMap<String, u64> {
         self.memory().revoked.clone()
     }
-}
-
-/// The same, with no more than the scopes allow; without any nothing is taken away.
-fn bound(grant: Grant, scopes: &str) -> Grant {
-    let scopes = scope::is_bound(scopes).then(|| scope::clinical(scopes));
-    Grant { scopes, ..grant }
 }
 
 fn identity_of(session: SessionClaims) -> Identity {

@@ -48,10 +48,7 @@ impl Directory {
     /// # Errors
     /// In words, with whose it is and the roles that are known.
     pub fn check_roles(&self, known: &BTreeSet<String>) -> Result<(), String> {
-        let accounts = self.account.iter().map(|one| (&one.name, &one.rights));
-        let clients = self.client.iter().map(|one| (&one.id, &one.rights));
-        let certificates = self.certificate.iter().map(|one| (&one.name, &one.rights));
-        for (name, rights) in accounts.chain(clients).chain(certificates) {
+        for (name, rights) in self.all_rights() {
             if let Some(role) = rights.roles.iter().find(|role| !known.contains(*role)) {
                 let known = listed(known);
                 return Err(format!(

@@ -45,6 +45,8 @@ pub enum ProofKind {
     Certificate,
     /// A signature.
     Signature,
+    /// A token of an identity provider.
+    Provider,
 }
 
 /// A known principal, without secrets.
@@ -94,7 +96,20 @@ impl Directory {
         all
     }
 
-    /// Everybody who is known, with those who are locked out.
+    /// The user of one of the providers who is named `ISSUER#sub`.
+    pub(crate) fn provider_user(&self, name: &str, kept: &StoredEntries) -> Option<KnownPrincipal> {
+        let tenant = self.provider_of(name)?.tenant.clone();
+        Some(KnownPrincipal {
+            name: name.to_owned(),
+            proof: ProofKind::Provider,
+            rights: Rights { tenant, ..Rights::default() },
+            is_locked: kept.get(name).is_some_and(|entry| entry.locked),
+            is_in_file: false,
+        })
+    }
+
+    /// Everybody who is known, with those who are locked out. Users of providers are listed only
+    /// while they are locked.
     #[must_use]
     pub(crate) fn everybody(&self, kept: &StoredEntries) -> Vec<KnownPrincipal> {
         let open = kept
@@ -113,7 +128,7 @@ impl Directory {
                 is_locked: kept.get(name).is_some_and(|entry| entry.locked),
                 is_in_file: self.names(name),
             });
-        known.collect()
+        known.chain(kept.keys().filter_map(|name| self.provider_user(name, kept))).collect()
     }
 }
 

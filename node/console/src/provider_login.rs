@@ -81,7 +81,10 @@ fn with_pending(response: Response, text: &str) -> Response {
 pub(crate) async fn start(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let api = anonymous(&shell, request.extensions());
     let to = own_address(&parameter(&request, "to"));
-    let body = json!({ "issuer": parameter(&request, "issuer") });
+    // An app that requires a recent login is not served by the provider's existing session.
+    let query = to.split_once('?').unwrap_or_default().1;
+    let prompt = pairs(query).iter().any(|(name, _)| name == "login").then_some("login");
+    let body = json!({ "issuer": parameter(&request, "issuer"), "prompt": prompt });
     let host = public_host(request.headers(), request.uri());
     match api.post_at::<Started>(&host, "/auth/providers/start", &body).await {
         Ok(Started { location, pending }) => {

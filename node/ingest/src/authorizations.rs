@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use actors_runtime::{SubmitError, notes};
+use actors_store::Snapshot;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -73,7 +74,16 @@ pub(crate) async fn of(
     principal: &str,
 ) -> Result<Vec<Authorization>, SubmitError> {
     let snapshot = gateway.runtime.snapshot().await?;
-    let row = notes::one(&*snapshot, (&kind(principal), principal)).await?;
+    in_snapshot(gateway, &*snapshot, principal).await
+}
+
+/// The same from a snapshot.
+pub(crate) async fn in_snapshot(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    principal: &str,
+) -> Result<Vec<Authorization>, SubmitError> {
+    let row = notes::one(snapshot, (&kind(principal), principal)).await?;
     decode(row.as_deref(), now(gateway))
 }
 

@@ -25,7 +25,7 @@ pub struct Account {
     /// The name, as shown in the audit log.
     pub name: String,
     /// How the account authenticates.
-    #[schemars(extend("enum" = ["password", "certificate", "signature"]))]
+    #[schemars(extend("enum" = ["password", "certificate", "signature", "provider"]))]
     pub proof: String,
     /// Their roles, as used in policies.
     pub roles: Vec<String>,

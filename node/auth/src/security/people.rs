@@ -4,9 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 
+use actors_core::Grant;
+
 use super::{IDLE_SECONDS_MAX, Identity, LoginMemory, Security};
 use crate::directory::{Account, Directory, PATIENT_ROLE, Recipient, Rights, tenant_or};
 use crate::refusal::Refusal;
+use crate::scope;
 use crate::stored_entries::{KnownPrincipal, StoredEntries};
 use crate::token::LEEWAY_SECONDS;
 
@@ -67,6 +70,43 @@ impl Security {
         layers.file.everybody(&layers.kept)
     }
 
+    /// The user of a configured identity provider who is named `ISSUER#sub`. The site keeps no list
+    /// of such users, so any subject is accepted.
+    #[must_use]
+    pub fn provider_user(&self, name: &str) -> Option<KnownPrincipal> {
+        let layers = self.layers();
+        layers.file.provider_user(name, &layers.kept)
+    }
+
+    /// Other principals are absent from the directory while they are locked.
+    pub(super) fn is_locked_provider_user(&self, name: &str) -> bool {
+        name.contains('#') && self.layers().kept.get(name).is_some_and(|entry| entry.locked)
+    }
+
+    /// What remains of an earlier grant under the present directory; `None` if the principal is
+    /// locked or unknown. Only a provider knows the present roles of its users.
+    #[must_use]
+    pub fn present_grant(&self, name: &str, earlier: &Grant) -> Option<Grant> {
+        let (directory, home) = (self.directory(), &self.site.tenant);
+        let Some(rights) = directory.rights_of(name) else {
+            let is_user = directory.provider_of(name).is_some();
+            return (is_user && !self.is_locked_provider_user(name)).then(|| earlier.clone());
+        };
+        let account = directory.account.iter().find(|account| account.name == name);
+        let present = account.map_or_else(|| rights.system_grant(home), |one| one.grant(home));
+        let (roles, facilities) = (present.roles.clone(), present.facilities.clone());
+        let mut grant = Grant { roles, facilities, ..earlier.clone() };
+        if present.scopes.is_some() {
+            let requested = earlier.scopes.as_ref().map(|scopes| scopes.join(" "));
+            grant.patient.clone_from(&present.patient);
+            grant.scopes = match requested.as_deref() {
+                Some("") => Some(Vec::new()),
+                requested => scope::bound(present, requested.unwrap_or_default()).scopes,
+            };
+        }
+        Some(grant)
+    }
+
     /// The account of a principal that is not locked out.
     #[must_use]
     pub fn account(&self, name: &str) -> Option<Account> {
@@ -112,11 +152,10 @@ impl Security {
     #[must_use]
     pub fn records_of_staff(&self) -> BTreeMap<String, String> {
         let directory = self.directory();
-        let patients = directory
-            .account
-            .iter()
-            .filter(|account| !account.record.is_empty() && account.rights.roles != [PATIENT_ROLE]);
-        patients.map(|account| (account.record.clone(), account.name.clone())).collect()
+        let patients = directory.account.iter().filter(|account| {
+            !account.own_record().is_empty() && account.rights.roles != [PATIENT_ROLE]
+        });
+        patients.map(|account| (account.own_record().to_owned(), account.name.clone())).collect()
     }
 
     /// Who stands behind a principal that was given data, as far as the directory says.

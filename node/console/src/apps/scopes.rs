@@ -6,7 +6,7 @@ use crate::words::capitalised;
 pub(super) fn describe(scope: &str, offline_days: u64) -> String {
     match scope {
         "openid" => "Know your user name".to_owned(),
-        "fhirUser" => "Know which record describes you".to_owned(),
+        "fhirUser" | "profile" => "Read the entry that describes you".to_owned(),
         "online_access" => "Keep access until you sign out".to_owned(),
         "offline_access" => {
             let days = if offline_days == 1 { "day" } else { "days" };

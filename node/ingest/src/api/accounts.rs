@@ -27,6 +27,8 @@ use crate::people;
 const DESK: &str = "accounts";
 /// Longest name of an account, bytes.
 const NAME_BYTES_MAX: usize = 64;
+/// Longest name of a user of an identity provider, bytes.
+const USER_BYTES_MAX: usize = 512;
 
 pub(super) fn security(app: &App) -> Result<&Arc<Security>, ApiError> {
     let reason = "this node is for development: it asks nobody who he is";
@@ -58,7 +60,7 @@ async fn note(
     asked: &RequestHead,
     (action, what, name): (AuditAction, &str, &str),
 ) -> Result<(), ApiError> {
-    let operation = format!("{what} {name:.64}");
+    let operation = format!("{what} {name:.USER_BYTES_MAX$}");
     audit_as(app, asked, app.gateway.facility(DESK), (action, &operation)).await
 }
 
@@ -67,8 +69,10 @@ fn known(security: &Security, name: &str) -> Option<KnownPrincipal> {
 }
 
 fn needed(security: &Security, name: &str) -> Result<KnownPrincipal, ApiError> {
-    let missing = || ApiError::bad_request("there is no such account").with_status(404);
-    known(security, name).ok_or_else(missing)
+    let reason = "there is no such account; a user of an identity provider is named ISSUER#sub";
+    let missing = || ApiError::bad_request(reason).with_status(404);
+    let of_provider = || security.provider_user(name).filter(|_| name.len() <= USER_BYTES_MAX);
+    known(security, name).or_else(of_provider).ok_or_else(missing)
 }
 
 /// The roles that policies speak of.
@@ -92,6 +96,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<api::AccountList> {
             ProofKind::Password => "password",
             ProofKind::Certificate => "certificate",
             ProofKind::Signature => "signature",
+            ProofKind::Provider => "provider",
         }
         .to_owned(),
         roles: known.rights.roles,
@@ -144,7 +149,7 @@ async fn add(
         let reason = format!("a role is one of {}", listed(&roles_known));
         return Err(ApiError::bad_request(reason));
     }
-    let rights = Rights { roles, facilities, tenant };
+    let rights = Rights { roles, facilities, tenant, ..Rights::default() };
     let account = match password {
         None => None,
         Some(password) => {
@@ -272,6 +277,10 @@ pub(crate) async fn post_remove(
 
 async fn remove(app: &App, asked: &RequestHead, name: String) -> ApiResult<api::AccountChanged> {
     let known = needed(security(app)?, &name)?;
+    if known.proof == ProofKind::Provider {
+        let reason = "a user of an identity provider cannot be removed here; lock the user instead";
+        return Err(ApiError::bad_request(reason).with_status(409));
+    }
     if known.is_in_file {
         let reason = "the file of the directory has this one: take it out there, or lock it here";
         return Err(ApiError::bad_request(reason).with_status(409));

@@ -17,7 +17,7 @@ use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
 use super::bundle_batch::BatchWrites;
-use super::bundle_entries::{EntryAnswers, answer_gets, entry_problems};
+use super::bundle_entries::{EntryAnswers, answer_gets, check_gets, entry_problems};
 use super::bundle_names::{EntryNames, name_entries};
 use super::claim::{RACES_MAX, is_raced};
 use super::exchange::Exchange;
@@ -74,6 +74,12 @@ async fn try_to_process(
     let mut answers = EntryAnswers::new(&plan);
     let planned = plan_entries(exchange, &snapshot, (&plan, &names), &mut answers).await?;
     drop(snapshot);
+    // A read that the scopes deny fails a transaction, so it is tried before anything is stored.
+    let is_strict = plan.kind == BundleKind::Transaction && exchange.scopes().is_restricted();
+    let is_read_only = planned.is_empty();
+    if is_strict && !is_read_only {
+        check_gets(exchange, &plan).await?;
+    }
     exchange.archive_ahead(&planned).await?;
     if planned.is_empty() && !plan.entries.is_empty() {
         // Nothing is written that would record the access.
@@ -110,6 +116,12 @@ async fn try_to_process(
     let mut failures = answers.refusals().into_iter().map(|(_, error)| error);
     let transient_failure = failures.find(|error| error.status >= 500 || error.status == 429);
     answer_gets(exchange, &plan, &mut answers).await;
+    if is_strict
+        && is_read_only
+        && let Some((_, denial)) = answers.refusals().into_iter().find(|(_, one)| one.status == 403)
+    {
+        return Err(denial);
+    }
     let duplicate = answers.is_duplicate();
     let bundle = answers.into_bundle(plan.kind);
     Ok(Some(ProcessedBundle { bundle, duplicate, quarantined, transient_failure }))
@@ -153,9 +165,6 @@ async fn plan_entries(
     for position in bundle.execution_order() {
         let entry = &bundle.entries[position];
         if entry.method == Method::Get {
-            if bundle.kind == BundleKind::Transaction {
-                check_entry(exchange, entry).await?;
-            }
             continue;
         }
         match plan_entry(exchange, snapshot, entry, names).await {
@@ -219,18 +228,7 @@ pub(crate) async fn plan_entry(
         return unsupported("the entry names no resource");
     };
     check_entry(exchange, entry).await?;
-    let condition = match &entry.target {
-        Target::Conditional { query, .. } => Some(query),
-        Target::Type(_) | Target::Instance { .. } | Target::Other(_) => {
-            entry.if_none_exist.as_ref()
-        }
-    };
-    if let (Some(condition), Some(resource)) = (condition, &entry.resource) {
-        let intent =
-            if entry.method == Method::Put { Intent::Update } else { Intent::Registration };
-        let sent = (resource, intent);
-        whom::check_condition((&exchange.gateway, snapshot), (&id, condition), sent).await?;
-    }
+    check_condition(exchange, snapshot, entry, &id).await?;
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
     if names.found.contains(&entry.index) {
         if let Some(resource) = &entry.resource {
@@ -277,6 +275,28 @@ pub(crate) async fn plan_entry(
     let mut planned = plan_at(exchange, snapshot, wanted, names.owners.get(&entry.index)).await?;
     planned.rows.extend(names.origins.get(&entry.index).cloned());
     Ok(EntryPlan::Write(Box::new(planned)))
+}
+
+/// Checks the patient that the condition of an entry has found against the resource.
+async fn check_condition(
+    exchange: &Exchange,
+    snapshot: &dyn Snapshot,
+    entry: &BundleEntry,
+    id: &str,
+) -> Result<(), ApiError> {
+    let condition = match &entry.target {
+        Target::Conditional { query, .. } => Some(query),
+        Target::Type(_) | Target::Instance { .. } | Target::Other(_) => {
+            entry.if_none_exist.as_ref()
+        }
+    };
+    if let (Some(condition), Some(resource)) = (condition, &entry.resource) {
+        let intent =
+            if entry.method == Method::Put { Intent::Update } else { Intent::Registration };
+        let sent = (resource, intent);
+        whom::check_condition((&exchange.gateway, snapshot), (id, condition), sent).await?;
+    }
+    Ok(())
 }
 
 /// All or nothing, on however many entities; `None`: another request was faster with something.

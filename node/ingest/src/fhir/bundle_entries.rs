@@ -216,6 +216,19 @@ pub(crate) async fn answer_gets(
     }
 }
 
+/// Fails if an entry that reads is denied on the data as they are now.
+pub(crate) async fn check_gets(exchange: &Exchange, plan: &BundlePlan) -> Result<(), ApiError> {
+    for entry in plan.entries.iter().filter(|entry| entry.method == Method::Get) {
+        // Other failures are reported after the writes, which may create what is missing.
+        if let Err(error) = Box::pin(get(exchange, entry)).await
+            && error.status == 403
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
 async fn get(exchange: &Exchange, entry: &BundleEntry) -> Result<EntryResponse, ApiError> {
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     let searcher = Searcher::new(gateway, caller, &exchange.base_url);

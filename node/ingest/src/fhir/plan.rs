@@ -20,11 +20,11 @@ use super::address::{self, AddressClaim, FormerOwner};
 use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
 use super::follow_up::{self, FollowUp};
-use super::linked::{self, attachments, writes};
-use super::place;
+use super::linked::{self, writes};
 use super::recorded::{self, Recorded};
 use super::scopes::writes::check_content;
 use super::{derived, device_values, found, index, patient_write, person_news, telemedicine, whom};
+use super::{place, worn};
 use crate::error::ApiError;
 use crate::subscriptions::creator;
 use crate::subscriptions::register::{SUBSCRIPTION, register};
@@ -132,7 +132,7 @@ pub(crate) async fn plan(
     plan_at(exchange, snapshot, wanted, None).await
 }
 
-/// The same with the patient of a Binary, if other entries of the request determine it.
+/// The same with the patient of a resource, if other entries of the request determine it.
 pub(super) async fn plan_at(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
@@ -173,15 +173,15 @@ pub(super) async fn plan_write(
     let before = former.as_ref().map(|(owner, former)| (owner, former));
     rows.extend(found::changed_rows(&owner, wanted.resource.value(), before));
     rows.extend(subscribed.as_ref().map(|one| one.row.clone()));
-    let is_claimed = wanted.claim.is_some();
     if let Some(claim) = wanted.claim.clone() {
         rows.push(claim.row);
         preconditions.push(claim.precondition);
     }
-    rows.extend(attachments::rows(&owner, resource.value(), &exchange.base_url));
+    rows.extend(linked::index_rows(&owner, resource.value(), &exchange.base_url));
     let versions = (before, Some((&owner, resource.value())));
     let mut follow_ups = writes::check(exchange, snapshot, wanted.mode, versions).boxed().await?;
-    follow_ups.extend(follow_up::of(exchange, &facts, (&owner, wanted.resource)));
+    follow_ups.extend(worn::check_write(exchange, snapshot, wanted.mode, versions).boxed().await?);
+    follow_ups.extend(follow_up::of((exchange, snapshot), &facts, (&owner, &wanted)).await?);
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::stay_meant(snapshot, &owner, &id).await?;
     }
@@ -194,29 +194,33 @@ pub(super) async fn plan_write(
     }
     let versions = (Some(wanted.resource.value()), former);
     let companions = telemedicine::companions(exchange, snapshot, versions).await?;
-    let mut write = write(exchange, &wanted, &mut facts, &owner);
-    // Where the client expects no version, whoever was faster with a companion is no reason to
-    // refuse it: everything is planned again.
-    let has_condition = companions.iter().any(|one| one.write.if_match.is_some());
-    let is_raceable = has_condition || moved_from.is_some();
-    let is_rebased = recorded.is_some() || (is_raceable && wanted.if_match.is_none());
-    if let Some(recorded) = recorded {
-        // What the client expects was compared with what it was shown.
-        (write.follows, write.if_match) = (Some(recorded.version), None);
-    }
-    Ok(PlannedWrite {
+    let write = write(exchange, &wanted, &mut facts, &owner);
+    let planned = PlannedWrite {
         index: wanted.index,
-        owner,
-        write,
         rows,
         preconditions,
         number_claims,
         follow_ups,
         moved_from,
         companions,
-        is_claimed,
-        is_rebased,
-    })
+        is_claimed: wanted.claim.is_some(),
+        ..PlannedWrite::plain(owner, write)
+    };
+    Ok(with_base(planned, recorded.as_ref()))
+}
+
+/// Sets the version that a write follows, and whether a conflict makes it be planned again.
+fn with_base(mut planned: PlannedWrite, recorded: Option<&Recorded>) -> PlannedWrite {
+    // Where the client expects no version, whoever was faster with a companion is no reason to
+    // refuse it: everything is planned again.
+    let has_condition = planned.companions.iter().any(|one| one.write.if_match.is_some());
+    let is_raceable = has_condition || planned.moved_from.is_some();
+    planned.is_rebased = recorded.is_some() || (is_raceable && planned.write.if_match.is_none());
+    if let Some(recorded) = recorded {
+        // What the client expects was compared with what it was shown.
+        (planned.write.follows, planned.write.if_match) = (Some(recorded.version), None);
+    }
+    planned
 }
 
 /// What the commit has to hold for the address, and what the write follows there.
@@ -326,9 +330,6 @@ pub(super) fn write(
     write.encounter = encounter_fact(exchange, wanted, facts);
     write.device_links = device_links(exchange, facts);
     write.marks = facts.marks.take().unwrap_or_default();
-    if facts.resource_type == linked::BUNDLE {
-        write.marks.labels = linked::labels(wanted.resource.value(), &exchange.extract_context());
-    }
     write.plan = in_its_zone(exchange, facts.monitoring.take().unwrap_or_default());
     write
 }
@@ -444,6 +445,8 @@ async fn plan_removal(
     if let Some((owner, former)) = former {
         let versions = (Some((&owner, &former)), None);
         follow_ups = writes::check(exchange, snapshot, WriteMode::Delete, versions).boxed().await?;
+        let checked = worn::check_write(exchange, snapshot, WriteMode::Delete, versions);
+        follow_ups.extend(checked.boxed().await?);
         follow_ups.extend(device_values::withdrawal(exchange, &owner, &former));
         rows.extend(found::cleared_rows(&owner, &former));
         let versions = (None, Some(&former));

@@ -104,7 +104,8 @@ pub(crate) async fn store(
     } else {
         store_group(exchange, &origin, parts, operation).await?
     };
-    let mut warnings = follow_up::run(exchange, &origin, follow_ups).await?;
+    let is_repeat = outcomes.iter().any(|outcome| outcome.repeated);
+    let mut warnings = follow_up::run(exchange, (&origin, is_repeat), follow_ups).await?;
     let mut stored = Vec::new();
     for ((owner, keys), outcome) in order.into_iter().zip(outcomes) {
         let OwnerOutcome { versions, repeated } = outcome;

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use actors_core::access::PATIENT_ROLE;
 use axum::extract::Request;
 use axum::http::Method;
+use node_auth::apps::USER_SCOPES;
 use node_auth::{Identity, Refusal, Security};
 use node_query::Reach;
+use schema_fhir::primitive::is_id;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::TenantId;
@@ -55,6 +57,9 @@ const SITE_DESKS: [(&str, &str); 8] = [
     ("/api/v1/tenants", "tenants"),
     ("/metrics", "metrics"),
 ];
+/// The types of resource that describe a user.
+const USER_TYPES: [&str; 5] =
+    ["Patient", "Person", "Practitioner", "PractitionerRole", "RelatedPerson"];
 /// The name of unauthenticated callers in the audit log.
 const STRANGER: &str = "unproven";
 
@@ -84,6 +89,7 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
                 | Refusal::Missing
                 | Refusal::Token
                 | Refusal::Expired
+                | Refusal::Lifetime
                 | Refusal::Revoked
                 | Refusal::Suspended => ApiError::new(refusal.code(), refusal.to_string()),
             };
@@ -139,8 +145,21 @@ async fn for_path(
     if identity.grant.scopes.is_none() || !is_fhir(path) {
         return Ok(Arc::clone(identity));
     }
-    let grant = grant_for_fhir(site, &identity.grant).await?;
+    let mut grant = grant_for_fhir(site, &identity.grant).await?;
+    if let Some(scope) = scope_for_user(identity, path) {
+        Arc::make_mut(&mut grant).scopes.get_or_insert_default().push(scope);
+    }
     Ok(Arc::new(Identity { grant, ..Identity::clone(identity) }))
+}
+
+/// The scope that `fhirUser` implies for a request to exactly the URL in that claim.
+fn scope_for_user(identity: &Identity, path: &str) -> Option<String> {
+    let app = identity.app.as_ref()?;
+    let own_path = identity.fhir_user.as_ref()?.strip_prefix(&app.issuer)?;
+    let (resource_type, id) = path.strip_prefix("/fhir/")?.split_once('/')?;
+    let is_granted = app.scopes.iter().any(|scope| USER_SCOPES.contains(&scope.as_str()));
+    let is_own = path == own_path && USER_TYPES.contains(&resource_type) && is_id(id);
+    (is_granted && is_own).then(|| format!("user/{resource_type}.r"))
 }
 
 fn proven(security: &Security, request: &Request) -> Result<Identity, Refusal> {

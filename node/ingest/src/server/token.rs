@@ -150,6 +150,9 @@ async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value,
     let recorded = record_session(app, asked, (&name, "token"), issued).await;
     let issued =
         recorded.map_err(|error| refusal.map_or_else(|| error.into(), OAuthError::client))?;
+    if issued.identity.grant.scopes.as_ref().is_some_and(Vec::is_empty) {
+        return Err(OAuthError::new("invalid_scope", "the client may have none of the scopes"));
+    }
     let mut body = issued_json(&issued);
     if issued.identity.grant.scopes.is_none() {
         body["scope"] = UNBOUND.into();

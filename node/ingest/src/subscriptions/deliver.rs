@@ -11,6 +11,7 @@ use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 use super::follow::Served;
 use super::limits::{ATTEMPTS_MAX, EVENTS_KEPT_MAX, PAUSE_MS_MAX, PAUSE_MS_MIN};
 use super::notice::{Head, Kind, Told};
+use super::owner::subscriber;
 use super::post::{Dial, Letter, post};
 use super::rows::{self, Progress, Status};
 use super::status;
@@ -54,7 +55,10 @@ impl Delivery {
         loop {
             let snapshot = self.gateway.runtime.snapshot().await?;
             let registration = rows::registration(&*snapshot, tenant, id).await?;
-            if registration.is_none_or(|now| now.name != self.served.registration.name) {
+            let ours = &self.served.registration;
+            if registration.is_none_or(|now| now.name != ours.name)
+                || subscriber((&self.gateway, &*snapshot), ours).await?.is_none()
+            {
                 return Ok(());
             }
             let count = rows::count(&*snapshot, tenant, id).await?;

@@ -153,7 +153,7 @@ impl Shown {
         if !registration.is_wanted {
             progress.status = rows::Status::Off;
         }
-        let caller = subscriber(gateway, &registration);
+        let caller = subscriber((gateway, &*snapshot), &registration).await?;
         let caller = caller.unwrap_or_else(|| crate::gateway::Caller::unproven("", ""));
         let served = Served { id: id.to_owned(), registration, terms, caller };
         Ok(Self { served, progress, count })
@@ -306,7 +306,10 @@ async fn token(
         Some(id) => vec![id],
         None => named(&stated, "id").into_iter().map(str::to_owned).collect(),
     };
-    let own: Vec<String> = own(app, asked).await?.into_iter().map(|(id, _)| id).collect();
+    let holder = asked.caller.authorization.clone();
+    let mut own = own(app, asked).await?;
+    own.retain(|(_, registration)| access::may_follow(holder.as_deref(), registration));
+    let own: Vec<String> = own.into_iter().map(|(id, _)| id).collect();
     if named.iter().any(|id| !own.contains(id)) {
         let reason = "there is no such subscription of yours";
         return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
@@ -325,7 +328,7 @@ async fn token(
         let reason = format!("a token is for 1 to {BOUND_MAX} subscriptions by websocket");
         return Err(ApiError::new(ErrorCode::FhirStructure, reason));
     }
-    let (token, until) = access::token(&app.gateway, ids.clone()).await?;
+    let (token, until) = access::token(&app.gateway, ids.clone(), holder).await?;
     let url = socket_url(&base_url(app, asked));
     let mut parameters = vec![
         json!({ "name": "token", "valueString": token }),

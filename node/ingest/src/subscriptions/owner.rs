@@ -14,36 +14,44 @@ use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::MICROS_PER_SECOND;
 
 use super::rows::Registration;
+use crate::authorizations;
 use crate::error::ApiError;
+use crate::fhir::guard;
 use crate::fhir::scopes::{READ, Scopes, for_fhir};
-use crate::fhir::{guard, stored};
 use crate::gateway::{Caller, Gateway};
 use crate::resources;
 
-/// What names of a provider have, which the directory does not know.
-const OF_PROVIDER: char = '#';
-
-/// Who subscribed, as somebody who asks; `None` once they may not any more.
-pub(crate) fn subscriber(gateway: &Gateway, registration: &Registration) -> Option<Caller> {
-    let Registration { principal, purpose, authority, at, .. } = registration;
-    let mut caller = Caller::new(principal.clone(), purpose.clone(), authority.clone());
+/// The subscriber with their present rights; `None` once they have lost access, or the
+/// authorization of the app that subscribed has ended.
+pub(crate) async fn subscriber(
+    (gateway, snapshot): (&Gateway, &dyn Snapshot),
+    registration: &Registration,
+) -> Result<Option<Caller>, SubmitError> {
+    let Registration { principal, purpose, authority, authorization, at, .. } = registration;
+    let caller = |authority| Caller::new(principal.clone(), purpose.clone(), authority);
     let (Some(security), Authority::Granted(grant)) = (&gateway.security, authority) else {
         let is_known = gateway.security.is_none() || *authority == Authority::Internal;
-        return is_known.then_some(caller);
+        return Ok(is_known.then(|| caller(authority.clone())));
     };
     let name = principal.as_str();
     let since = u64::try_from(*at / MICROS_PER_SECOND).unwrap_or_default();
-    if security.revoked().get(name).is_some_and(|ended| *ended >= since) {
-        return None;
+    let is_ended = security.revoked().get(name).is_some_and(|ended| *ended >= since);
+    let Some(mut grant) = security.present_grant(name, grant).filter(|_| !is_ended) else {
+        return Ok(None);
+    };
+    // Consents can name the user's Practitioner, which may have been set after subscribing.
+    if let Some(account) = security.account(name) {
+        grant.practitioner = account.practitioner;
     }
-    if name.contains(OF_PROVIDER) {
-        return Some(caller);
+    if let Some(id) = authorization {
+        let all = authorizations::in_snapshot(gateway, snapshot, name).await?;
+        let current = all.iter().find(|one| one.id == *id);
+        let Some(app) = current.and_then(|one| security.app(&one.client_id)) else {
+            return Ok(None);
+        };
+        grant.scopes = Some(app.grantable(&grant.scopes.take().unwrap_or_default().join(" ")));
     }
-    let known = security.everybody().into_iter().find(|one| one.name == name && !one.is_locked)?;
-    let mut grant = (**grant).clone();
-    (grant.roles, grant.facilities) = (known.rights.roles, known.rights.facilities);
-    caller.authority = Authority::Granted(Arc::new(grant));
-    Some(caller)
+    Ok(Some(caller(Authority::Granted(Arc::new(grant)))))
 }
 
 /// Whether somebody would be shown a version of a resource (0: the latest). Nothing is disclosed
@@ -62,7 +70,7 @@ pub(crate) async fn may_see_version(
     let number = Some(version).filter(|number| *number > 0);
     if guard::applies(owner, of) {
         let stored = query::resource(snapshot, owner, of, id, number).await?;
-        let body = stored.as_ref().and_then(stored::json).unwrap_or_default();
+        let body = stored.map(|one| guard::body(owner, &one)).transpose()?.unwrap_or_default();
         // Criteria are evaluated on the whole resource.
         if !guard::is_fully_visible((gateway, caller), (owner, key), &body).await? {
             return Ok(false);

@@ -83,6 +83,7 @@ pub(crate) async fn register(
         principal: caller.principal.clone(),
         purpose: caller.purpose.clone(),
         authority: caller.authority.clone(),
+        authorization: caller.authorization.clone(),
         base_url: exchange.base_url.clone(),
         is_wanted,
         at: gateway.runtime.now().unix_micros(),

@@ -34,6 +34,9 @@ pub(crate) struct Registration {
     pub(crate) principal: PrincipalId,
     pub(crate) purpose: String,
     pub(crate) authority: Authority,
+    /// The authorization of the app that subscribed, with which the subscription ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) authorization: Option<String>,
     /// The address of this server as the subscriber knows it.
     pub(crate) base_url: String,
     /// Whether service is wanted; not once it was switched off.

@@ -168,7 +168,7 @@ impl Service {
         snapshot: &dyn Snapshot,
         (id, registration): (&str, Registration),
     ) -> Result<Result<Served, String>, ApiError> {
-        let Some(caller) = subscriber(gateway, &registration) else {
+        let Some(caller) = subscriber((gateway, snapshot), &registration).await? else {
             return Ok(Err("who subscribed has no access any more".to_owned()));
         };
         let place = (gateway.tenant.clone(), id.to_owned());

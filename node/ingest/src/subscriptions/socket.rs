@@ -23,6 +23,7 @@ use super::notice::{Kind, Told};
 use super::rows::{self, Progress, Status};
 use super::told::tell;
 use crate::error::ApiError;
+use crate::fhir::scopes::includes;
 use crate::gateway::{Caller, Gateway};
 use crate::http::app::App;
 use crate::http::limits::RETRY_AFTER_MS;
@@ -57,6 +58,8 @@ struct Followed {
     serial: u64,
     gateway: Gateway,
     served: Served,
+    /// The authorization of the app that follows it.
+    holder: Option<String>,
     /// The last event that was sent; whether it arrived shows later.
     told: u64,
     /// When the client was sent anything, microseconds.
@@ -142,25 +145,26 @@ impl Client {
         let rest = rest.trim();
         match word {
             "bind-with-token" => {
-                let Some((gateway, ids)) = bound(&self.gateway, rest).await? else {
+                let Some((gateway, binding)) = bound(&self.gateway, rest).await? else {
                     return say(socket, "error the token is not good, or not any more").await;
                 };
-                for id in ids {
-                    self.follow(socket, &gateway, &id).await?;
+                for id in &binding.ids {
+                    self.follow(socket, &gateway, (id, binding.holder.as_deref())).await?;
                 }
                 Ok(())
             }
             "bind" => {
                 let gateway = self.gateway.clone();
-                let served = fetched(&gateway, rest).await?;
-                let is_theirs = served.is_some_and(|served| {
-                    let who = self.caller.as_ref().map(|caller| &caller.principal);
-                    who == Some(&served.caller.principal)
+                let holder = self.caller.as_ref().and_then(|caller| caller.authorization.clone());
+                let served = fetched(&gateway, rest, holder.as_deref()).await?;
+                let is_theirs = served.zip(self.caller.as_ref()).is_some_and(|(served, caller)| {
+                    caller.principal == served.caller.principal
+                        && includes(caller, &served.caller.authority)
                 });
                 if !is_theirs {
                     return say(socket, "error there is no such subscription of yours").await;
                 }
-                self.follow(socket, &gateway, rest).await
+                self.follow(socket, &gateway, (rest, holder.as_deref())).await
             }
             _ => say(socket, "error say bind-with-token TOKEN, or bind ID").await,
         }
@@ -170,14 +174,14 @@ impl Client {
         &mut self,
         socket: &mut WebSocket,
         gateway: &Gateway,
-        id: &str,
+        (id, holder): (&str, Option<&str>),
     ) -> Result<(), Ended> {
         let is_same = |one: &Followed| one.served.id == id && one.gateway.tenant == gateway.tenant;
         self.bound.retain(|one| !is_same(one));
         if self.bound.len() >= BOUND_MAX {
             return say(socket, "error this websocket follows too many subscriptions").await;
         }
-        let Some(served) = fetched(gateway, id).await? else {
+        let Some(served) = fetched(gateway, id, holder).await? else {
             return say(socket, "error there is no such subscription any more").await;
         };
         let (progress, count) = state(gateway, &served).await?;
@@ -191,8 +195,8 @@ impl Client {
         say(socket, &text).await?;
         let (told, told_at) = (progress.sent, self.now());
         self.binds += 1;
-        let (serial, gateway) = (self.binds, gateway.clone());
-        self.bound.push(Followed { serial, gateway, served, told, told_at });
+        let (serial, gateway, holder) = (self.binds, gateway.clone(), holder.map(str::to_owned));
+        self.bound.push(Followed { serial, gateway, served, holder, told, told_at });
         Ok(())
     }
 
@@ -258,7 +262,8 @@ impl Followed {
         }
         drop(snapshot);
         // Rights may be gone, and the subscription another by now.
-        let Some(served) = fetched(&self.gateway, &self.served.id).await? else {
+        let Some(served) = fetched(&self.gateway, &self.served.id, self.holder.as_deref()).await?
+        else {
             return Err(Ended::Failed);
         };
         self.served = served;

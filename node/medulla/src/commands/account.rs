@@ -116,7 +116,8 @@ pub(crate) async fn run(command: AccountCommand, screen: Screen) -> Result<(), F
         AccountCommand::Add { name, role, facility, tenant, record, practitioner, file } => {
             let links = (record.unwrap_or_default(), practitioner.unwrap_or_default());
             let Some(to) = file.to else {
-                let rights = Rights { roles: role, facilities: facility, tenant };
+                let rights =
+                    Rights { roles: role, facilities: facility, tenant, ..Rights::default() };
                 return add(&file.directory, (name, rights), links, screen);
             };
             let rights = json!({

@@ -19,7 +19,7 @@ pub(crate) enum PeopleCommand {
     /// Let somebody in no more; sessions end within seconds
     #[command(after_help = "Example:\n  medulla account lock ada --to https://localhost:8443")]
     Lock {
-        /// The name
+        /// The account, or `ISSUER#sub` for a user of an identity provider
         name: String,
         #[command(flatten)]
         remote: Remote,
@@ -27,7 +27,7 @@ pub(crate) enum PeopleCommand {
     /// Let somebody in again
     #[command(after_help = "Example:\n  medulla account unlock ada --to https://localhost:8443")]
     Unlock {
-        /// The name
+        /// The account, or `ISSUER#sub` for a user of an identity provider
         name: String,
         #[command(flatten)]
         remote: Remote,
@@ -35,7 +35,7 @@ pub(crate) enum PeopleCommand {
     /// Have somebody log in again everywhere
     #[command(after_help = "Example:\n  medulla account end ada --to https://localhost:8443")]
     End {
-        /// The name
+        /// The account, or `ISSUER#sub` for a user of an identity provider
         name: String,
         #[command(flatten)]
         remote: Remote,

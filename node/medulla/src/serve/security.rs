@@ -4,7 +4,7 @@
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use node_app::{SecurityConfig, SecurityFiles, SecuritySource};
 use node_auth::openid::ProviderClient;
@@ -74,6 +74,18 @@ struct Files {
     /// Empty: those that come with the program.
     policies: String,
     key_sets: KeySets,
+    /// The warnings of the previous read, so that each is logged once.
+    warned: Mutex<Vec<String>>,
+}
+
+impl Files {
+    fn warn(&self, warnings: Vec<String>) {
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        for warning in warnings.iter().filter(|warning| !warned.contains(warning)) {
+            tracing::warn!(file = %self.directory, "{warning}");
+        }
+        *warned = warnings;
+    }
 }
 
 impl SecuritySource for Files {
@@ -92,6 +104,7 @@ impl SecuritySource for Files {
             file => text(file)?,
         };
         let mut directory = read_directory(&self.directory)?;
+        self.warn(directory.warnings());
         self.key_sets.fill(&mut directory)?;
         Ok(SecurityFiles { tls, directory, policies })
     }
@@ -143,8 +156,8 @@ pub(crate) fn config(
         file => read_key(Path::new(file))?
             .ok_or_else(|| Failure::usage(format!("there is no {file:?}")))?,
     };
-    let key_sets = KeySets::start();
-    let source = Arc::new(Files { tls: tls.clone(), directory, policies, key_sets });
+    let (key_sets, warned) = (KeySets::start(), Mutex::default());
+    let source = Arc::new(Files { tls: tls.clone(), directory, policies, key_sets, warned });
     Ok(SecurityConfig { source, site: Site { session_key, token_address, tenant } })
 }
 

@@ -57,6 +57,7 @@ fn row(visit: &Visit, account: &Account, chosen: Option<&str>) -> Markup {
         "password" => "Password and code",
         "certificate" => "Certificate",
         "signature" => "Signature",
+        "provider" => "Identity provider",
         other => other,
     };
     html! {
@@ -108,7 +109,7 @@ fn actions(visit: &Visit, account: &Account) -> Markup {
                     (step("renew-factor", "New second factor",
                         "The old one counts no more, and their sessions end."))
                 }
-                @if !account.in_file {
+                @if !account.in_file && account.proof != "provider" {
                     (step("remove-account", "Remove", "Nobody has this name from then on."))
                 }
             }

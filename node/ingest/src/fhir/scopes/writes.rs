@@ -4,10 +4,10 @@
 use actors_patient::command::WriteMode;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
-use schema_fhir::bundle::{BundleEntry, Method, Target};
+use schema_fhir::bundle::{BundleEntry, Method};
 use schema_types::clinical::ResourceKey;
 
-use super::{READ, SEARCH, Scopes};
+use super::{READ, Scopes};
 use crate::error::ApiError;
 use crate::fhir::exchange::Exchange;
 use crate::fhir::index;
@@ -38,16 +38,14 @@ pub(crate) async fn check_request(
     exchange.scopes().require(resource_type, actions).await
 }
 
-/// The same for an entry of a bundle.
+/// The same for an entry of a bundle. A read checks its scopes itself.
 pub(crate) async fn check_entry(exchange: &Exchange, entry: &BundleEntry) -> Result<(), ApiError> {
     let Some(resource_type) = entry.resource_type() else { return Ok(()) };
-    let actions = match (&entry.method, &entry.target) {
-        (Method::Post, _) => "c",
-        (Method::Put | Method::Patch, _) => "u",
-        (Method::Delete, _) => "d",
-        (Method::Get, Target::Instance { .. }) => READ,
-        (Method::Get, Target::Type(_) | Target::Conditional { .. }) => SEARCH,
-        (Method::Get, Target::Other(_)) => return Ok(()),
+    let actions = match entry.method {
+        Method::Post => "c",
+        Method::Put | Method::Patch => "u",
+        Method::Delete => "d",
+        Method::Get => return Ok(()),
     };
     exchange.scopes().require(resource_type, actions).await
 }

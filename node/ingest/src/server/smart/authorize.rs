@@ -52,6 +52,8 @@ pub(super) struct PendingRequest {
     /// The URL of the FHIR interface.
     pub(super) audience: String,
     pub(super) launch: Option<Launch>,
+    /// The earliest login that `prompt=login` or `max_age` accepts, seconds since 1970.
+    pub(super) login_at_min: Option<u64>,
 }
 
 impl Sealed for PendingRequest {
@@ -93,8 +95,13 @@ async fn location(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Str
     match validate(app, asked, (&client, &form)).await {
         Ok(request) => {
             let expires_at = now(&app.gateway) + REQUEST_SECONDS_MAX;
-            let request = sealed::seal(app, &request, expires_at).await?;
-            Ok(format!("/console/authorize?request={request}"))
+            let text = sealed::seal(app, &request, expires_at).await?;
+            // With `login`, the console makes an identity provider ask for credentials again.
+            let login = if request.login_at_min.is_some() { "1" } else { "" };
+            let page = with_query("/console/authorize", &[("request", &text), ("login", login)]);
+            // Times are in seconds, so a login just before this request would pass for a new one.
+            let is_forced = login_age_max(&form)? == Some(0);
+            Ok(if is_forced { with_query("/console/sign-in", &[("to", &page)]) } else { page })
         }
         Err(error) => {
             let state = form.get("state").filter(|state| state.len() <= STATE_BYTES_MAX);
@@ -110,6 +117,17 @@ async fn location(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Str
 
 fn invalid(reason: &str) -> OAuthError {
     OAuthError::new("invalid_request", reason)
+}
+
+fn has_prompt(form: &TokenForm, wanted: &str) -> bool {
+    form.get("prompt").is_some_and(|words| words.split_whitespace().any(|word| word == wanted))
+}
+
+/// The greatest age of the user's login, seconds (OpenID Connect Core section 3.1.2.1).
+fn login_age_max(form: &TokenForm) -> Result<Option<u64>, OAuthError> {
+    let stated = form.get("max_age").map(str::parse::<u64>).transpose();
+    let stated = stated.map_err(|_| invalid("max_age must be a number of seconds"))?;
+    Ok(if has_prompt(form, "login") { Some(0) } else { stated })
 }
 
 async fn validate(
@@ -133,7 +151,7 @@ async fn validate(
     if stated.map(|url| url.trim_end_matches('/')) != Some(audience.as_str()) {
         return Err(invalid(&format!("aud must be {audience}")));
     }
-    if form.get("prompt") == Some("none") {
+    if has_prompt(form, "none") {
         return Err(OAuthError::new("interaction_required", "the user must approve each request"));
     }
     let launch = match form.get("launch") {
@@ -169,5 +187,6 @@ async fn validate(
         scopes,
         audience,
         launch,
+        login_at_min: login_age_max(form)?.map(|age| now(&app.gateway).saturating_sub(age)),
     })
 }

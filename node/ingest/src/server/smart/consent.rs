@@ -7,7 +7,7 @@ use actors_core::Authority;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use node_auth::apps::{RegisteredApp, is_covered};
+use node_auth::apps::{RegisteredApp, USER_SCOPES, is_covered};
 use node_auth::directory::PATIENT_ROLE;
 use node_auth::security::{AppContext, Delegation, PATIENT_PURPOSE};
 use node_auth::{Identity, Security};
@@ -102,9 +102,14 @@ impl<'a> User<'a> {
         if request.launch.as_ref().is_some_and(|launch| launch.principal != self.name()) {
             return Err(denied("another user launched the app"));
         }
+        // An emergency session starts without a login.
+        let is_too_old = |min| self.identity.issued_at < min || self.identity.grant.is_emergency;
+        if request.login_at_min.is_some_and(is_too_old) {
+            return Err(ApiError::new(ErrorCode::NotAuthenticated, "the app requires a new login"));
+        }
         request.scopes.retain(|scope| match scope.as_str() {
             "offline_access" => self.offline_seconds > 0,
-            "fhirUser" => self.resource().is_some(),
+            scope if USER_SCOPES.contains(&scope) => self.resource().is_some(),
             _ => true,
         });
         Ok((request, client))
@@ -202,7 +207,8 @@ async fn decide(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
         scope.starts_with("launch") || chosen.is_some_and(|all| all.iter().any(|one| one == scope))
     };
     let mut scopes = request.scopes.clone();
-    scopes.retain(|scope| is_chosen(scope) && (scope != "fhirUser" || is_chosen("openid")));
+    let needs_openid = |scope: &str| USER_SCOPES.contains(&scope);
+    scopes.retain(|scope| is_chosen(scope) && (!needs_openid(scope) || is_chosen("openid")));
     if posted.body.get("approve") != Some(&Value::Bool(true)) || scopes.is_empty() {
         let operation = format!("deny-app {}", client.id);
         record_session(app, asked, (user.name(), &operation), Ok(())).await?;
@@ -297,7 +303,7 @@ fn ticket(
             identity.ends_at
         },
         grant: in_context(&identity.grant, patient),
-        fhir_user: user.resource().filter(|_| has("fhirUser")).map(absolute),
+        fhir_user: user.resource().filter(|_| USER_SCOPES.into_iter().any(has)).map(absolute),
         app: AppContext {
             client_id: client.id.clone(),
             purpose: user.purpose(client, patient),

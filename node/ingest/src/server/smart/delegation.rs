@@ -112,7 +112,8 @@ impl Ticket {
         if let Some(account) = security.account(&delegation.principal) {
             let patient = delegation.app.has_patient.then_some(delegation.grant.patient.as_str());
             let grant = in_context(&account.grant(home), patient);
-            if grant.tenant != delegation.grant.tenant {
+            // An account with scopes of its own cannot authorise apps.
+            if grant.tenant != delegation.grant.tenant || grant.scopes.is_some() {
                 return None;
             }
             delegation.grant = grant;

@@ -62,7 +62,7 @@ pub(super) async fn get_configuration(State(app): AppState, asked: RequestHead) 
     document["subject_types_supported"] = json!(["public"]);
     document["id_token_signing_alg_values_supported"] = json!(["RS256"]);
     document["claims_supported"] =
-        json!(["iss", "sub", "aud", "exp", "iat", "auth_time", "nonce", "fhirUser"]);
+        json!(["iss", "sub", "aud", "exp", "iat", "auth_time", "nonce", "fhirUser", "profile"]);
     Json(document)
 }
 
@@ -91,7 +91,9 @@ pub(super) async fn id_token(
         "exp": expires_at,
         "auth_time": delegation.logged_in_at,
     });
-    for (name, value) in [("nonce", nonce), ("fhirUser", delegation.fhir_user.clone())] {
+    let user = &delegation.fhir_user;
+    let profile = user.clone().filter(|_| delegation.app.scopes.iter().any(|s| s == "profile"));
+    for (name, value) in [("nonce", nonce), ("fhirUser", user.clone()), ("profile", profile)] {
         if let Some(value) = value {
             claims[name] = value.into();
         }

@@ -59,7 +59,8 @@ pub(super) async fn get_providers(State(app): AppState) -> Response {
     respond(Ok(json!({ "providers": shown.collect::<Vec<_>>() })))
 }
 
-/// `POST /auth/providers/start` with `issuer`: the provider's login page, and the pending login.
+/// `POST /auth/providers/start` with `issuer` and perhaps `prompt`: the provider's login page, and
+/// the pending login.
 pub(super) async fn post_start(State(app): AppState, asked: RequestHead, body: Body) -> Response {
     respond(Box::pin(start(&app, &asked, body)).await)
 }
@@ -85,6 +86,7 @@ async fn start(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value,
         ("nonce", pending.nonce.as_str()),
         ("code_challenge", challenge.as_str()),
         ("code_challenge_method", "S256"),
+        ("prompt", if posted.optional_text("prompt") == "login" { "login" } else { "" }),
     ];
     let location = with_query(&login.authorization_endpoint, &pairs);
     let pending = sealed::seal(app, &pending, now(gateway) + LOGIN_SECONDS_MAX).await?;

@@ -174,8 +174,7 @@ async fn who_is_refused_cannot_end_the_refusal() {
     let link = json!({ "type": "replaces", "other": { "reference": "Patient/p1" } });
     other["link"] = json!([link]);
     let stored = node.send("PUT", "/fhir/Patient/p2", &headers, other.to_string()).await;
-    let warning = stored.expect(200).header("warning").to_owned();
-    assert!(warning.contains("MED-PAT-001: stored without its merge"), "LOSS-1: {warning}");
+    stored.expect(403);
     let seen = look(&node, "ada", "TREAT", "/api/v1/patients/p2").await.expect(200);
     assert!(!seen.text.contains("77"), "{}", seen.text);
     assert!(!shows(&look(&node, "ada", "TREAT", "/api/v1/patients/p1").await));

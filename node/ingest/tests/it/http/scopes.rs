@@ -1,6 +1,7 @@
 //! SMART scopes on every FHIR interaction. This file has the fixture and the reads.
 
 mod elsewhere;
+mod linked;
 mod writes;
 
 use actors_core::Grant;
@@ -50,7 +51,12 @@ impl Site {
             node.put(&format!("/fhir/{}", name(&one)), &one).await.expect(201);
         }
         let rights = Rights { roles: vec!["clinician".to_owned()], ..Rights::default() };
-        let certificate = vec![CertificateHolder { name: "ada".to_owned(), rights }];
+        let scopes = Some("patient/*.cruds".to_owned());
+        let confined = Rights { scopes, record: "p1".to_owned(), ..rights.clone() };
+        let certificate = vec![
+            CertificateHolder { name: "ada".to_owned(), rights },
+            CertificateHolder { name: "kiosk".to_owned(), rights: confined },
+        ];
         let app = json!({
             "id": "app", "name": "App", "redirect_uris": ["https://app.example/done"],
             "scopes": "patient/*.cruds user/*.cruds",
@@ -91,7 +97,12 @@ impl Site {
 
     /// A backend service; without scopes it is not restricted.
     fn service(&self, scopes: &str) -> Client<'_> {
-        let issued = self.0.gateway.security.as_ref().unwrap().token_of_certificate("ada", scopes);
+        self.system("ada", scopes)
+    }
+
+    /// The system `ada`, or `kiosk`, which is registered for patient p1.
+    fn system(&self, name: &str, scopes: &str) -> Client<'_> {
+        let issued = self.0.gateway.security.as_ref().unwrap().token_of_certificate(name, scopes);
         Client { node: &self.0, bearer: format!("Bearer {}", issued.unwrap().token) }
     }
 }

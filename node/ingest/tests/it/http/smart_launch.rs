@@ -1,5 +1,6 @@
 //! SMART App Launch: authorization, tokens, refresh, revocation and introspection.
 
+mod limits;
 mod site;
 
 use std::sync::{Arc, Mutex};

@@ -57,7 +57,7 @@ async fn who_may_not_read_a_record_is_told_only_what_the_message_says() {
     let node = Node::new().await;
     node.register("p1").await;
     let tenant = node.gateway.tenant.as_str().to_owned();
-    let rights = Rights { roles: vec!["operator".to_owned()], facilities: Vec::new(), tenant };
+    let rights = Rights { roles: vec!["operator".to_owned()], tenant, ..Rights::default() };
     let eve = Account::new("eve".to_owned(), PASSWORD, rights, &SeededRng::new(1)).unwrap();
     let node = node.guarded(Directory { account: vec![eve.clone()], ..Directory::default() });
     let seconds = u64::try_from(node.clock.wall_unix_micros() / 1_000_000).unwrap();

@@ -83,7 +83,7 @@ impl Two {
         let kept = node.get("/api/v1/quarantine").await.expect(200);
         let quarantined = kept.at("/items/0/id").as_str().unwrap().to_owned();
         let roles = ROLES.map(str::to_owned).to_vec();
-        let rights = Rights { roles, facilities: Vec::new(), tenant: "north".to_owned() };
+        let rights = Rights { roles, tenant: "north".to_owned(), ..Rights::default() };
         let eve = Account::new("eve".to_owned(), PASSWORD, rights, &SeededRng::new(1)).unwrap();
         let node = node.guarded(Directory { account: vec![eve.clone()], ..Directory::default() });
         let seconds = u64::try_from(node.clock.wall_unix_micros() / 1_000_000).unwrap();

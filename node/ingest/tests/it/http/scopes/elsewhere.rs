@@ -72,7 +72,7 @@ async fn a_subscription_reports_only_what_is_in_scope() {
     let site = Site::new().await;
     let stopping = tokio::sync::watch::Sender::new(false);
     tokio::spawn(run(site.0.gateway.clone(), Arc::new(NoNetwork), stopping.subscribe()));
-    let app = site.app(&format!("{LAB} patient/Subscription.crus"));
+    let app = site.system("kiosk", &format!("{LAB} patient/Subscription.crus"));
     let to = |criteria: &str| {
         json!({
             "resourceType": "Subscription", "id": "s1", "status": "requested", "reason": "test",

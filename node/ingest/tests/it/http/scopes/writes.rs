@@ -73,9 +73,10 @@ async fn each_entry_of_a_bundle_is_judged() {
     };
     let get = |url: &str| json!({ "request": { "method": "GET", "url": url } });
     let (inside, outside) = (put(observation("lab3", "p1")), put(observation("vit3", "p1")));
-    for denied in [outside.clone(), get("Condition/c1")] {
+    for denied in [outside.clone(), get("Condition/c1"), get("Observation/lab2")] {
         app.denied("POST", "/fhir", &bundle("transaction", &[inside.clone(), denied])).await;
     }
+    app.denied("POST", "/fhir", &bundle("transaction", &[get("Observation/lab2")])).await;
     assert_eq!(app.ids("Observation").await, "lab1");
     let entries = [inside, outside, get("Observation/lab1"), get("Observation/vit1")];
     let answer = app.send("POST", "/fhir", &bundle("batch", &entries)).await.expect(200);
@@ -87,4 +88,41 @@ async fn each_entry_of_a_bundle_is_judged() {
     let reads = bundle("batch", &[get("Condition")]);
     let read = site.app("patient/*.rs").send("POST", "/fhir", &reads).await.expect(200);
     assert_eq!(read.at("/entry/0/resource/total"), 1);
+}
+
+#[tokio::test]
+async fn a_link_merges_only_in_the_write_that_adds_it() {
+    let site = Site::new().await;
+    let (app, staff) = (site.app("patient/Patient.ru patient/Observation.rs"), site.service(""));
+    let link = |role: &str| {
+        let link = json!({ "other": { "reference": "Patient/p2" }, "type": role });
+        json!([{ "op": "add", "path": "/link", "value": [link] }])
+    };
+    for role in ["replaced-by", "replaces"] {
+        app.denied("PATCH", "Patient/p1", &link(role)).await;
+    }
+    assert_eq!(staff.get("Patient/p1").await.at("/link"), &Value::Null);
+    staff.send("PATCH", "Patient/p1", &link("replaces")).await.expect(200);
+    assert_eq!(app.ids("Observation").await, "lab1 lab2 vit1 vit2");
+    let both = json!({ "resourceType": "Parameters", "parameter": [
+        { "name": "source-patient", "valueReference": { "reference": "Patient/p2" } },
+        { "name": "target-patient", "valueReference": { "reference": "Patient/p1" } },
+    ] });
+    staff.send("POST", "Patient/$unmerge", &both).await.expect(200);
+    for (writer, gender) in [(&staff, "other"), (&app, "unknown")] {
+        let patch = json!([{ "op": "add", "path": "/gender", "value": gender }]);
+        let patched = writer.send("PATCH", "Patient/p1", &patch).await.expect(200);
+        assert_eq!(patched.at("/link/0/type"), "replaces");
+        assert_eq!(app.ids("Observation").await, "lab1 vit1");
+    }
+}
+
+#[tokio::test]
+async fn a_system_stays_within_its_registered_scopes_and_record() {
+    let site = Site::new().await;
+    for requested in ["", "patient/*.read system/*.cruds"] {
+        let kiosk = site.system("kiosk", requested);
+        assert_eq!(kiosk.ids("Observation").await, "lab1 vit1");
+        kiosk.denied("PUT", "Observation/lab2", &observation("lab2", "p2")).await;
+    }
 }

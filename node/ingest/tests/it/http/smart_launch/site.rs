@@ -72,7 +72,7 @@ fn directory() -> Directory {
         let mut app = json!({
             "id": id, "name": id, "redirect_uris": [REDIRECT],
             "scopes": "openid fhirUser launch launch/patient online_access offline_access \
-                       patient/*.rs user/*.rs",
+                       patient/*.rs user/*.rs profile user/Subscription.cu",
         });
         app[name] = value;
         app
