@@ -6,6 +6,7 @@
 
 pub(crate) mod answers;
 mod quarantined;
+mod subject;
 
 use std::collections::BTreeSet;
 

@@ -3,6 +3,7 @@
 //!
 //! Sockets and frames are in [`crate::mllp`]; what the fields mean is in `schema-hl7`.
 
+mod about;
 mod answer;
 mod archived;
 mod as_fhir;
@@ -38,6 +39,7 @@ use crate::arrivals::{self, Arrival};
 use crate::gateway::{Caller, Gateway};
 use crate::quarantine::{self, RefusedInput};
 
+pub(crate) use about::{is_only_about, text_of};
 pub(crate) use answer::refusal;
 pub(crate) use archived::archived_person;
 pub(crate) use as_fhir::stated_items;
@@ -149,7 +151,7 @@ async fn conclude(
         Ok(IntakeOutcome::Accepted(changes)) => (Disposition::Accepted, None, changes),
         Ok(IntakeOutcome::Duplicate) => (Disposition::Duplicate, None, Vec::new()),
         Err(failure) => {
-            let failed = (header.as_ref(), failure);
+            let failed = (header.as_ref(), failure, kept);
             let (disposition, failure) =
                 Box::pin(settle_failed(gateway, caller, (raw, channel), failed)).await;
             (disposition, Some(failure), Vec::new())
@@ -192,7 +194,7 @@ async fn settle_failed(
     gateway: &Gateway,
     caller: &Caller,
     (raw, channel): (&[u8], &'static str),
-    (header, failure): (Option<&Header>, MessageFailure),
+    (header, failure, kept): (Option<&Header>, MessageFailure, Option<u64>),
 ) -> (Disposition, MessageFailure) {
     if failure.is_transient {
         return (Disposition::Refused { code: failure.code }, failure);
@@ -206,7 +208,8 @@ async fn settle_failed(
         raw: Phi::new(raw.to_vec()),
         content_type: CONTENT_TYPE.to_owned(),
     };
-    match quarantine::keep(gateway, caller, refused).await {
+    // An item that this attempt filed as accepted in part is a refusal after all.
+    match quarantine::keep_or_refile(gateway, caller, refused, kept.is_some()).await {
         Ok(id) => {
             let reason = format!("{}; quarantine {id}", failure.reason);
             let disposition = Disposition::Quarantined { id, code: failure.code };

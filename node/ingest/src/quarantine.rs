@@ -66,6 +66,16 @@ pub async fn keep(
     caller: &Caller,
     refused: RefusedInput,
 ) -> Result<u64, SubmitError> {
+    keep_or_refile(gateway, caller, refused, false).await
+}
+
+/// Like [`keep`]. With `refiles`, an item that has the same bytes gets the new code and reason.
+pub(crate) async fn keep_or_refile(
+    gateway: &Gateway,
+    caller: &Caller,
+    refused: RefusedInput,
+    refiles: bool,
+) -> Result<u64, SubmitError> {
     let raw = refused.raw.into_exposed();
     let digest = MessageDigest::of(&raw);
     let snapshot = gateway.runtime.snapshot().await?;
@@ -81,6 +91,10 @@ pub async fn keep(
     let (id, record) = match earlier {
         Some((id, mut record)) => {
             record.attempts = record.attempts.saturating_add(1);
+            if refiles {
+                (record.code, record.reason) = (refused.code, refused.reason);
+                record.location = refused.location;
+            }
             (id, record)
         }
         None => {

@@ -16,8 +16,8 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
 use super::access::{admit, open_page, seal_page};
-use super::disclosures::Suspensions;
 use super::lookup;
+use super::trail::{HiddenEntries, Trail};
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
@@ -172,21 +172,21 @@ async fn of_patient(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Patie
     let limit = asked.limit(1_000, TRAIL_RECORDS_MAX)?;
     let before = open_page(app, asked).await?.map(|place| at(&place)).transpose()?;
     let patient = looked_at(app, asked, id, "audit-trail").await?;
-    let snapshot = app.gateway.runtime.snapshot().await?;
-    let total = trail::count_of_entity(&*snapshot, &patient, TRAIL_RECORDS_MAX).await?;
+    let gateway = &app.gateway;
+    let hidden = HiddenEntries::of_own(gateway, &asked.caller, (&patient, "audit-trail")).await?;
+    let trail = Trail::of(gateway, &patient).await?;
+    let snapshot = gateway.runtime.snapshot().await?;
+    let total = trail.count(&*snapshot, hidden.as_ref(), TRAIL_RECORDS_MAX).await?;
     // One more than are shown tells whether there are older ones.
-    let entries = trail::last_of_entity(&*snapshot, &patient, before, limit + 1).await?;
-    let skipped = entries.len().saturating_sub(limit);
-    let shown_here = &entries[skipped..];
-    let next = match shown_here.first().filter(|_| skipped > 0) {
+    let mut entries = trail.last(&*snapshot, before, limit + 1).await?;
+    let mut page = entries.split_off(entries.len().saturating_sub(limit));
+    let next = match page.first().filter(|_| !entries.is_empty()) {
         Some(first) => Some(seal_page(app, asked, &place((first.shard, first.index))).await?),
         None => None,
     };
-    let is_own = app.gateway.is_own_record(&asked.caller, (&patient, "audit-trail")).await?;
-    let suspensions = if is_own { Some(Suspensions::of(app, &patient).await?) } else { None };
-    let is_shown =
-        |entry: &&TrailEntry| suspensions.as_ref().is_none_or(|all| !all.hide(&entry.record));
-    let records = shown_here.iter().filter(is_shown).map(shown).collect();
+    page.retain(|entry| hidden.as_ref().is_none_or(|hidden| !hidden.hides(&entry.record)));
+    page.sort_by_key(|entry| entry.record.at);
+    let records = page.iter().map(shown).collect();
     Ok(PatientTrail { patient: patient.key().to_owned(), records, total, next })
 }
 

@@ -122,6 +122,17 @@ pub(crate) fn event_with_patients(
     Ok(event)
 }
 
+/// Adds patients that the event does not name yet. Records of earlier releases list no patients, so
+/// theirs are known only from the index.
+pub(crate) fn add_patients(event: &mut Value, keys: &BTreeSet<String>) {
+    let Some(entities) = event["entity"].as_array_mut() else { return };
+    for entity in keys.iter().map(|key| patient_entity(key)) {
+        if !entities.iter().any(|known| known["what"] == entity["what"]) {
+            entities.push(entity);
+        }
+    }
+}
+
 fn patient_entity(key: &str) -> Value {
     let system = format!("urn:medulla:{}", EntityKind::Patient.name());
     json!({
@@ -133,7 +144,7 @@ fn patient_entity(key: &str) -> Value {
 }
 
 /// The event, without the patients that the record lists; `node` is who recorded it.
-pub(super) fn event(entry: &TrailEntry, node: &str) -> Value {
+pub(crate) fn event(entry: &TrailEntry, node: &str) -> Value {
     let record = &entry.record;
     let pattern = Pattern::of(record);
     let (profile, interaction, action) = pattern.names();

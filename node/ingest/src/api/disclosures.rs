@@ -6,23 +6,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use actors_runtime::trail::{self, Stretch, TrailEntry};
+use actors_runtime::trail::TrailEntry;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use schema_api::audit::{self as api, Disclosure, DisclosureNoted};
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
-use schema_types::ids::EntityId;
 use schema_types::time::{MICROS_PER_DAY, Timestamp};
 use serde_json::{Value, json};
 
 use super::access::{audit_as, page_of, posted};
 use super::audit::looked_at;
+use super::trail::Trail;
 use crate::error::ApiError;
-use crate::fhir::search::retired_into;
+use crate::gateway::Gateway;
 use crate::http::answer::{ApiResult, finish};
 use crate::http::app::App;
-use crate::http::limits::{JOINED_RECORDS_MAX, RECIPIENTS_MAX, REPORT_RECORDS_MAX};
+use crate::http::limits::{RECIPIENTS_MAX, REPORT_RECORDS_MAX};
 use crate::http::request::RequestHead;
 use crate::http::request::time_parameter;
 use crate::json::instant;
@@ -155,14 +155,13 @@ async fn disclosures(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api:
     let patient = looked_at(app, asked, id, "audit-disclosures").await?;
     let (rows, suspended) = (BTreeMap::new(), BTreeMap::new());
     let mut accounting = DisclosureAccounting { from, to, rows, suspended, is_cut: false };
+    let trail = Trail::of(&app.gateway, &patient).await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
-    for record in joined(app, &patient).await? {
-        // Notes are made after what they tell of, and a silence may be older than what is asked.
-        let stretch = Stretch { entity: Some(&record), from: from.min(usual), to: Timestamp::MAX };
-        let take = |entry: TrailEntry| accounting.take(&entry);
-        let is_whole = trail::visit(&*snapshot, stretch, REPORT_RECORDS_MAX, take).await?;
-        accounting.is_cut |= !is_whole;
-    }
+    // Notes are made after what they tell of, and a silence may be older than what is asked.
+    let period = (from.min(usual), Timestamp::MAX);
+    let take = |entry: TrailEntry| accounting.take(&entry);
+    let is_whole = trail.visit(&*snapshot, period, REPORT_RECORDS_MAX, take).await?;
+    accounting.is_cut |= !is_whole;
     let DisclosureAccounting { rows, suspended, is_cut, .. } = accounting;
     let is_told = |who: &str| suspended.get(who).is_none_or(|until| *until <= now);
     let told = rows.iter().filter(|((who, _), _)| is_told(who));
@@ -180,48 +179,29 @@ async fn disclosures(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api:
 }
 
 /// The recipients of whom a patient is not told at present (45 CFR 164.528(a)(2)).
-pub(crate) struct Suspensions(BTreeSet<String>);
+pub(super) struct Suspensions(BTreeSet<String>);
 
 impl Suspensions {
-    /// Reads them from the trails of a patient's records.
-    pub(crate) async fn of(app: &App, patient: &EntityId) -> Result<Self, ApiError> {
-        let now = app.gateway.runtime.now();
+    /// Reads them from a trail.
+    pub(super) async fn of(gateway: &Gateway, trail: &Trail) -> Result<Self, ApiError> {
+        let now = gateway.runtime.now();
         let (rows, suspended) = (BTreeMap::new(), BTreeMap::new());
         let mut found = DisclosureAccounting { from: now, to: now, rows, suspended, is_cut: false };
-        let snapshot = app.gateway.runtime.snapshot().await?;
-        let from = now.plus_micros(-DAYS * MICROS_PER_DAY);
-        for record in joined(app, patient).await? {
-            let stretch = Stretch { entity: Some(&record), from, to: Timestamp::MAX };
-            let take = |entry: TrailEntry| found.take(&entry);
-            if !trail::visit(&*snapshot, stretch, REPORT_RECORDS_MAX, take).await? {
-                return Err(crate::fhir::search::too_many());
-            }
+        let snapshot = gateway.runtime.snapshot().await?;
+        let period = (now.plus_micros(-DAYS * MICROS_PER_DAY), Timestamp::MAX);
+        let take = |entry: TrailEntry| found.take(&entry);
+        if !trail.visit(&*snapshot, period, REPORT_RECORDS_MAX, take).await? {
+            return Err(crate::fhir::search::too_many());
         }
         let in_force = found.suspended.into_iter().filter(|(_, until)| now < *until);
         Ok(Self(in_force.map(|(recipient, _)| recipient).collect()))
     }
 
     /// Whether an audit record is kept from the patient. Notes are shown by the accounting only.
-    pub(crate) fn hide(&self, record: &AuditDraft) -> bool {
+    pub(super) fn hide(&self, record: &AuditDraft) -> bool {
         [DISCLOSED, SUSPENDED].iter().any(|note| record.operation.starts_with(note))
             || self.0.contains(record.principal.as_str())
     }
-}
-
-/// The record and those that were retired into it: they are one patient.
-async fn joined(app: &App, patient: &EntityId) -> Result<Vec<EntityId>, ApiError> {
-    let (mut waiting, mut joined) = (vec![patient.clone()], Vec::new());
-    while let Some(record) = waiting.pop() {
-        if joined.contains(&record) {
-            continue;
-        }
-        if joined.len() >= JOINED_RECORDS_MAX {
-            return Err(crate::fhir::search::too_many());
-        }
-        waiting.extend(retired_into(&app.gateway, &record).await?);
-        joined.push(record);
-    }
-    Ok(joined)
 }
 
 fn shown(app: &App, (who, why): &(String, String), row: &Disclosed) -> Disclosure {

@@ -13,6 +13,7 @@ use schema_types::time::{MICROS_PER_DAY, Timestamp};
 
 use super::access::{admit, open_page, seal_page};
 use super::audit::{at, looked_at, outcome, place, shown};
+use super::trail::{HiddenEntries, Trail};
 use super::unusual::RecordFilter;
 use crate::error::ApiError;
 use crate::http::answer::{ApiResult, finish};
@@ -156,30 +157,28 @@ async fn report(app: &App, asked: &RequestHead) -> ApiResult<AuditReport> {
         }
     }
     let counting = RecordFilter::of(app, asked, from).await?;
-    let patient = match asked.parameter("patient") {
-        Some(id) => Some(looked_at(app, asked, id, OPERATION).await?),
-        None => {
-            admit(app, asked, app.gateway.facility("audit"), OPERATION).await?;
-            None
-        }
-    };
+    let (of_patient, hidden) = admitted(app, asked).await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
     if let Some(ReportToken { last: (shard, index), .. }) = begun {
         let last = trail::record_at(&*snapshot, shard, index).await?;
         page.after = last.map(|last| page.rank(&last));
     }
-    let stretch = Stretch { entity: patient.as_ref(), from, to };
-    let is_whole = trail::visit(&*snapshot, stretch, REPORT_RECORDS_MAX, |entry| {
+    let take = |entry: TrailEntry| {
         let record = &entry.record;
-        let is_own = *record.entity.tenant() == app.gateway.tenant;
-        if is_own
+        if *record.entity.tenant() == app.gateway.tenant
             && counting.has(record)
+            && hidden.as_ref().is_none_or(|hidden| !hidden.hides(record))
             && wanted.iter().all(|(element, value)| element.of(record) == *value)
         {
             page.take(entry);
         }
-    });
-    let is_whole = is_whole.await?;
+    };
+    let is_whole = if let Some(of_patient) = &of_patient {
+        of_patient.visit(&*snapshot, (from, to), REPORT_RECORDS_MAX, take).await?
+    } else {
+        let stretch = Stretch { entity: None, from, to };
+        trail::visit(&*snapshot, stretch, REPORT_RECORDS_MAX, take).await?
+    };
     let total = page.total;
     let (records, last) = page.finish();
     let next = match last {
@@ -191,6 +190,21 @@ async fn report(app: &App, asked: &RequestHead) -> ApiResult<AuditReport> {
     let records = records.iter().map(shown).collect();
     let (from, to) = (instant(from), instant(to));
     Ok(AuditReport { from, to, records, total, next, complete: is_whole })
+}
+
+/// Checks and records the access. Returns the trail of the requested patient, if there is one.
+async fn admitted(
+    app: &App,
+    asked: &RequestHead,
+) -> Result<(Option<Trail>, Option<HiddenEntries>), ApiError> {
+    let gateway = &app.gateway;
+    let Some(id) = asked.parameter("patient") else {
+        admit(app, asked, gateway.facility("audit"), OPERATION).await?;
+        return Ok((None, None));
+    };
+    let patient = looked_at(app, asked, id, OPERATION).await?;
+    let hidden = HiddenEntries::of_own(gateway, &asked.caller, (&patient, OPERATION)).await?;
+    Ok((Some(Trail::of(gateway, &patient).await?), hidden))
 }
 
 /// The question that a token is bound to: it has the times itself, whatever is said later.

@@ -1,24 +1,23 @@
-//! Finds the quarantined items that are about a patient. They may be malformed in any way, so they
-//! are read as text. An item is erased only if it is hers and nobody else's (LOSS-1); one that may
-//! be hers is reported.
+//! Finds the quarantined items that are about a patient. An item is erased only if the identity
+//! decision says that it is hers and nobody else's (LOSS-1). One whose text has her number, or her
+//! name and birth date, is reported.
 
 use std::collections::BTreeSet;
 
 use actors_patient::State;
+use actors_patient::matching::person;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
-use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, MessageDigest};
 use schema_types::patient::Identifier;
 use schema_wire::journal::{QuarantineRecord, RawMessage};
 use serde::{Deserialize, Serialize};
 
-use crate::fhir::linked::patients;
-use crate::fhir::refuse::CHANNEL;
+use super::subject::{self, Content};
 use crate::gateway::Gateway;
 use crate::identity::Authorities;
 use crate::limits::PAGE_ITEMS_MAX;
-use crate::quarantine;
+use crate::{hl7, quarantine};
 
 /// Length from which an identifier in an item is unlikely to be there by chance.
 const DISTINCT_BYTES_MIN: usize = 4;
@@ -50,8 +49,10 @@ enum Verdict {
 struct Person<'a> {
     patient: &'a EntityId,
     identifiers: &'a [Identifier],
-    /// In lower case; may be empty.
-    family: String,
+    /// Her current and former family names, in lower case.
+    families: Vec<String>,
+    /// Her birth dates with and without hyphens; her given names if she has no birth date.
+    confirmations: Vec<String>,
     authorities: &'a Authorities,
 }
 
@@ -61,13 +62,7 @@ pub(super) async fn find(
     (patient, state): (&EntityId, &State),
 ) -> Result<Found, SubmitError> {
     let knowledge = gateway.registry.current(gateway).await?;
-    let name = state.demographics.name.value.as_ref();
-    let person = Person {
-        patient,
-        identifiers: &state.demographics.identifiers,
-        family: name.map(|name| name.expose().family.to_lowercase()).unwrap_or_default(),
-        authorities: &knowledge.authorities,
-    };
+    let person = Person::new((patient, state), &knowledge.authorities);
     let (mut found, mut hers, mut kept) = (Found::default(), Vec::new(), BTreeSet::new());
     let mut after = None;
     loop {
@@ -103,7 +98,22 @@ pub(super) async fn find(
     Ok(found)
 }
 
-impl Person<'_> {
+impl<'a> Person<'a> {
+    fn new((patient, state): (&'a EntityId, &'a State), authorities: &'a Authorities) -> Self {
+        let known = person(&state.demographics);
+        let former = known.other_names.iter().map(|name| &name.expose().family);
+        let families = former.chain([known.family.expose()]).filter(|name| !name.is_empty());
+        let families = families.map(|name| name.to_lowercase()).collect();
+        let dates = known.other_birth_dates.iter().chain([&known.birth_date]);
+        let dates = dates.flat_map(|date| [date.expose().clone(), date.expose().replace('-', "")]);
+        let mut confirmations: Vec<String> = dates.filter(|date| !date.is_empty()).collect();
+        if confirmations.is_empty() {
+            confirmations.extend(known.given.first().map(|name| name.expose().to_lowercase()));
+        }
+        let identifiers = &state.demographics.identifiers;
+        Self { patient, identifiers, families, confirmations, authorities }
+    }
+
     async fn judge(
         &self,
         gateway: &Gateway,
@@ -115,51 +125,38 @@ impl Person<'_> {
             Err(SubmitError::Damaged { .. }) => return Ok(Verdict::Uncertain),
             Err(error) => return Err(error),
         };
-        // The content type has the path of the request.
-        let text = format!("{}\n{}", String::from_utf8_lossy(&raw), record.content_type);
-        let mut values = self.identifiers.iter().map(|one| one.value.expose());
-        let has_number =
-            values.any(|value| value.len() >= DISTINCT_BYTES_MIN && has_word(&text, value));
-        let has_name = self.is_named_in(&text);
-        let mut mentions = self.segments(&text);
-        let is_hl7 = !mentions.is_empty();
-        if !is_hl7 {
-            mentions = self.references(&text);
-        }
-        let parsed = schema_budget::json::parse_unchecked(&raw).ok();
-        if let Some(parsed) = parsed.filter(|_| has_number || mentions.contains(&true)) {
-            // References in a bundle may be to its own entries, under any id.
-            let patients = patients::of(gateway, snapshot, &parsed).await?;
-            if !patients.known.is_empty() {
-                mentions = patients.known.keys().map(|one| one == self.patient).collect();
-                mentions.extend(patients.has_unknown.then_some(false));
-                mentions.extend(self.references(&record.content_type));
-            }
-        }
-        let is_conflict =
-            matches!(record.code, ErrorCode::PatientMismatch | ErrorCode::PatientAmbiguous);
-        // Tables and claim files list patients in ways that are not read here.
-        let may_be_list = !is_hl7
-            && (record.channel != CHANNEL || record.content_type.contains(crate::foreign::PATH))
-            && !text.contains("<ClinicalDocument");
-        let is_hers = match mentions.is_empty() {
-            true => has_number && has_name,
-            false => !mentions.contains(&false) && (has_name || !is_conflict),
+        let parsed = match record.content_type == hl7::CONTENT_TYPE {
+            true => Box::pin(hl7::text_of(gateway, &raw)).await,
+            false => None,
         };
-        Ok(if is_hers && !may_be_list {
-            Verdict::Hers
-        } else if mentions.contains(&true) || (has_number && (has_name || mentions.is_empty())) {
-            Verdict::Uncertain
-        } else {
-            Verdict::Other
-        })
+        let body = parsed.unwrap_or_else(|| String::from_utf8_lossy(&raw).into_owned());
+        // The content type has the path of the request.
+        let text = format!("{body}\n{}", record.content_type);
+        let numbers = self.identifiers.iter().map(|one| one.value.expose());
+        let longest = numbers.filter(|value| has_word(&text, value)).map(String::len).max();
+        let has_name = self.is_named_in(&text);
+        if longest.is_none() && !has_name && !has_word(&text, self.patient.key()) {
+            return Ok(Verdict::Other);
+        }
+        let content = Content { record, raw: &raw, text: &body };
+        if Box::pin(subject::is_only_about((gateway, snapshot), content, self.patient)).await? {
+            return Ok(Verdict::Hers);
+        }
+        let (segments, lowercase) = (self.segments(&text), text.to_lowercase());
+        let has_number = longest.is_some_and(|length| length >= DISTINCT_BYTES_MIN);
+        let may_be_hers = segments.contains(&true)
+            || self.is_referenced_in(&text)
+            || (has_number && (has_name || segments.is_empty()))
+            || (has_name && self.confirmations.iter().any(|one| lowercase.contains(one)));
+        Ok(if may_be_hers { Verdict::Uncertain } else { Verdict::Other })
     }
 
     fn is_named_in(&self, text: &str) -> bool {
-        !self.family.is_empty() && has_word(&text.to_lowercase(), &self.family)
+        let text = text.to_lowercase();
+        self.families.iter().any(|family| has_word(&text, family))
     }
 
-    /// For each PID and MRG segment, whether it is hers.
+    /// For each PID and MRG segment, whether it has one of her numbers.
     fn segments(&self, text: &str) -> Vec<bool> {
         let is_hers = |segment: &str, field: usize| {
             let identifiers = segment.split('|').skip(1).take(field).flat_map(|one| one.split('~'));
@@ -184,17 +181,11 @@ impl Person<'_> {
         text.split(['\r', '\n']).filter_map(judged).collect()
     }
 
-    /// For each `Patient/id`, whether it is hers.
-    fn references(&self, text: &str) -> Vec<bool> {
-        let ids = text.split("Patient/").skip(1).filter_map(|rest| {
-            let mut words =
-                rest.split(|one: char| !one.is_ascii_alphanumeric() && !"-.".contains(one));
-            words.next().filter(|id| !id.is_empty())
-        });
-        let is_hers = |id: &str| {
+    /// Whether a `Patient/id` has her key or one of her numbers.
+    fn is_referenced_in(&self, text: &str) -> bool {
+        subject::referenced_ids(text).into_iter().any(|id| {
             id == self.patient.key() || self.identifiers.iter().any(|own| own.value.expose() == id)
-        };
-        ids.map(is_hers).collect()
+        })
     }
 }
 

@@ -142,12 +142,10 @@ pub(crate) async fn search_in(
     let mut query = asked::parse(searcher, scope.searched(), pairs).await?;
     let mut library = Library::open(searcher).await?;
     Box::pin(library.check_scopes(scope, &mut query)).await?;
-    let has_log =
-        scope == Scope::Type(audit_log::AUDIT_EVENT) && audit_log::may_search(gateway, caller);
-    if has_log {
-        audit_log::check(gateway, caller).await?;
-    } else {
-        check_purpose(gateway, caller, place.clone()).await?;
+    let log_reader = Box::pin(audit_log::Reader::of_search(searcher, scope)).await?;
+    match &log_reader {
+        Some(reader) => reader.check(gateway, caller).await?,
+        None => check_purpose(gateway, caller, place.clone()).await?,
     }
     asked::name_people(&library, &mut query).await?;
     library.dates = asked::dates(&query);
@@ -161,10 +159,17 @@ pub(crate) async fn search_in(
         }
     }
     library.narrow_types(&mut query).await?;
-    if has_log {
-        return Box::pin(audit_log::search(&library, &query)).await;
+    if let Some(reader) = &log_reader
+        && let Some(bundle) = Box::pin(audit_log::search(&library, (scope, &query), reader)).await?
+    {
+        return Ok(bundle);
     }
-    let found = answer(&library, scope, &query).await;
+    let mut found = answer(&library, scope, &query).await;
+    if let Ok(bundle) = &mut found
+        && searcher.takes_warnings
+    {
+        audit_log::warn_if_omitted(bundle, scope, &query);
+    }
     if searcher.asked_nobody() {
         // That nobody was found is an answer too.
         disclose_nobody(gateway, caller, place).await?;

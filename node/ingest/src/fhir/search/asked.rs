@@ -184,9 +184,9 @@ fn replace(condition: &mut Condition, id: &str, keys: &[String]) {
             to.resource_type == "Patient"
         };
         // Without a type it can be another thing as well.
-        let is_replaced = criterion.values.iter().any(is_only)
-            || criterion.parameter.targets.iter().all(|of| matches!(*of, "Patient" | "Group"));
-        criterion.values.retain(|wanted| !(is_replaced && is_meant(wanted)));
+        let is_replaced =
+            criterion.parameter.targets.iter().all(|of| matches!(*of, "Patient" | "Group"));
+        criterion.values.retain(|wanted| !((is_replaced || is_only(wanted)) && is_meant(wanted)));
         criterion.values.extend(keys.iter().map(|key| {
             let (resource_type, id) = ("Patient".to_owned(), key.clone());
             Wanted::Reference(ReferenceValue { resource_type, id, ..ReferenceValue::default() })

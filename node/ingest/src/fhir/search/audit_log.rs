@@ -4,40 +4,39 @@
 //! The log is read in slices of time. The records of a slice are sorted and then rendered one by
 //! one until the page is full. A page ends at a rank, and the next one begins after it.
 
-use std::collections::BTreeSet;
+mod criteria;
+mod reader;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use actors_core::found::tie;
 use actors_runtime::trail::{self, Stretch, TrailEntry};
 use schema_fhir::FhirError;
-use schema_r4::search::{
-    Condition, Criterion, Modifier, Query, ReferenceValue, SearchValue, SortKey, Summary, Total,
-    Wanted,
-};
+use schema_r4::search::{Query, ReferenceValue, SearchValue, SortKey, Summary, Total};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::EntityId;
 use schema_types::time::{MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
 use serde_json::Value;
 
+use self::criteria::{agent_of, patient_of, required, resolve_patients};
 use super::gather::count_of;
 use super::library::{FoundMatch, Library};
-use super::{searchset, shown, too_many};
-use crate::api::balp;
+use super::{Scope, searchset, shown, too_many};
 use crate::disclosure::Disclosure;
 use crate::error::ApiError;
-use crate::fhir::read::{FoundResource, check_purpose, disclose_nobody};
+use crate::fhir::read::{FoundResource, disclose_nobody};
 use crate::gateway::{Caller, Gateway};
 use crate::http::limits::{REVIEW_RECORDS_MAX, SEARCH_LOOKED_AT_MAX, SEARCH_SORTED_MAX};
 use crate::pages::{Listing, foreign};
+
+pub(super) use self::reader::Reader;
 
 pub(crate) const AUDIT_EVENT: &str = "AuditEvent";
 const DESK: &str = "audit";
 const SEARCH: &str = "fhir-search AuditEvent";
 const READ: &str = "fhir-read AuditEvent";
-/// The source that events name: a record does not say which node wrote it.
-const OBSERVER: &str = "medulla";
 /// The length of the first slice, and the factor between the lengths of two.
 const SLICE_MICROS: i64 = 10 * MICROS_PER_MINUTE;
 const SLICE_FACTOR: i64 = 8;
@@ -46,51 +45,70 @@ const SLICE_FACTOR: i64 = 8;
 /// newest come first.
 type Rank = (i64, u16, u64);
 
-/// Whether a caller's searches of AuditEvents include the audit log.
-pub(super) fn may_search(gateway: &Gateway, caller: &Caller) -> bool {
-    gateway.is_allowed(caller, AuditAction::Read, (&gateway.facility(DESK), SEARCH))
+/// Audit records by rank, each with the named patients in whose trails it is.
+type Candidates = BTreeMap<Rank, BTreeSet<String>>;
+
+/// Adds a warning to the result of a search that names AuditEvents but did not read the log.
+pub(super) fn warn_if_omitted(bundle: &mut Value, scope: Scope<'_>, query: &Query) {
+    let names_type = |(name, types): &(String, String)| {
+        name == "_type" && types.split(',').any(|of| of == AUDIT_EVENT)
+    };
+    if scope.searched() == Some(AUDIT_EVENT) || query.applied.iter().any(names_type) {
+        let text = "the result covers only stored AuditEvent resources, not the audit log; \
+                    [base]/AuditEvent returns the log to callers who may read it";
+        searchset::warn(bundle, text);
+    }
 }
 
 /// The audit record with the id `SHARD.INDEX`; `None` if there is none or the caller may not read
-/// the log.
+/// it.
 pub(crate) async fn read_event(
     gateway: &Gateway,
     caller: &Caller,
     id: &str,
 ) -> Result<Option<FoundResource>, ApiError> {
-    let desk = gateway.facility(DESK);
     let place = id.split_once('.').and_then(|(s, i)| Some((s.parse().ok()?, i.parse().ok()?)));
-    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&desk, READ));
-    let Some((shard, index)) = place.filter(|_| is_allowed) else { return Ok(None) };
-    check_purpose(gateway, caller, (desk.clone(), READ)).await?;
-    let entry = trail::record_at(&*gateway.runtime.snapshot().await?, shard, index).await?;
+    let Some((shard, index)) = place else { return Ok(None) };
+    let Some(reader) = Reader::of(gateway, caller, READ).await? else { return Ok(None) };
+    reader.check(gateway, caller).await?;
+    let snapshot = gateway.runtime.snapshot().await?;
+    let entry = trail::record_at(&*snapshot, shard, index).await?;
     let Some(entry) = entry.filter(|entry| *entry.record.entity.tenant() == gateway.tenant) else {
         return Ok(None);
     };
-    let resource = render(&entry, &BTreeSet::new())?;
-    disclose_nobody(gateway, caller, (desk, READ)).await?;
+    let patients = reader.own_records_in((gateway, &*snapshot), &entry).await?;
+    let Some(resource) = reader.render(&entry, &patients)? else { return Ok(None) };
+    disclose_nobody(gateway, caller, (gateway.facility(DESK), READ)).await?;
     Ok(Some(FoundResource { resource, version: 1, updated_at: entry.record.at }))
 }
 
-fn render(entry: &TrailEntry, asked: &BTreeSet<String>) -> Result<Value, ApiError> {
-    let mut event = balp::event_with_patients(entry, OBSERVER, asked)?;
-    event["meta"]["lastUpdated"] = event["recorded"].clone();
-    Ok(event)
-}
-
-/// Answers a search with the Bundle of one page.
-pub(super) async fn search(library: &Library<'_>, query: &Query) -> Result<Value, ApiError> {
+/// Answers a search with the Bundle of one page; `None` if a patient names another patient.
+pub(super) async fn search(
+    library: &Library<'_>,
+    (scope, query): (Scope<'_>, &Query),
+    reader: &Reader,
+) -> Result<Option<Value>, ApiError> {
     let searcher = library.searcher;
     let (gateway, caller) = (searcher.gateway, searcher.caller);
+    let mut query = query.clone();
+    let mut named = Box::pin(resolve_patients(library, &mut query, reader.own_records())).await?;
+    let query = &query;
+    if let Some(own) = reader.own_records() {
+        if !named.is_subset(own) || required(query, patient_of).is_some_and(|all| all.is_empty()) {
+            return Ok(None);
+        }
+        named.clone_from(own);
+    }
     let is_of_page = |name: &str| matches!(name, "_after" | "_count" | "_offset");
     let asked = query.applied.iter().filter(|(name, _)| !is_of_page(name)).cloned();
     let asked: Vec<_> = asked.collect();
-    let listing = Listing { gateway, caller, what: "fhir-search audit log", pairs: &asked };
+    let what = format!("fhir-search audit log {}", scope.path());
+    let listing = Listing { gateway, caller, what: &what, pairs: &asked };
     let after = match &query.after {
         Some(token) => Some(rank_of(&listing.place(token).await?).ok_or_else(foreign)?),
         None => None,
     };
-    let scan = Scan::new(library, query, after)?;
+    let scan = Scan::new(library, (query, reader), named, after)?;
     let Page { matches, next, total } = Box::pin(scan.page()).await?;
     let (mut visible, desk) = (Vec::with_capacity(matches.len()), gateway.facility(DESK));
     for one in matches {
@@ -114,13 +132,8 @@ pub(super) async fn search(library: &Library<'_>, query: &Query) -> Result<Value
         }
         None => None,
     };
-    let links = searchset::Links { path: format!("/{AUDIT_EVENT}"), next };
-    Ok(searchset::bundle(searcher, query, (total, links), (&visible, &included)))
-}
-
-/// Refuses a caller without an accepted purpose.
-pub(super) async fn check(gateway: &Gateway, caller: &Caller) -> Result<(), ApiError> {
-    check_purpose(gateway, caller, (gateway.facility(DESK), SEARCH)).await
+    let links = searchset::Links { path: scope.path(), next };
+    Ok(Some(searchset::bundle(searcher, query, (total, links), (&visible, &included))))
 }
 
 fn rank_of(bytes: &[u8]) -> Option<Rank> {
@@ -142,20 +155,22 @@ type Matches = (Vec<(Rank, Arc<FoundMatch>)>, Option<Rank>);
 struct Scan<'a> {
     library: &'a Library<'a>,
     query: &'a Query,
+    reader: &'a Reader,
     after: Option<Rank>,
     is_descending: bool,
     /// The keys of all patients that the query names.
     named: BTreeSet<String>,
-    /// The patients of which every match concerns one, if the query says so.
-    patients: Option<Vec<String>>,
+    /// Whether every match is in the trail of one of them.
+    is_of_named: bool,
     /// The principals of which every match has one, if the query says so.
-    agents: Option<Vec<String>>,
+    agents: Option<BTreeSet<String>>,
 }
 
 impl<'a> Scan<'a> {
     fn new(
         library: &'a Library<'a>,
-        query: &'a Query,
+        (query, reader): (&'a Query, &'a Reader),
+        named: BTreeSet<String>,
         after: Option<Rank>,
     ) -> Result<Self, ApiError> {
         let is_descending = match &query.sort[..] {
@@ -167,14 +182,9 @@ impl<'a> Scan<'a> {
                 return Err(error.with_status(400).with_issue_type("not-supported").into());
             }
         };
-        let mut named = BTreeSet::new();
-        for mut condition in query.conditions.iter().cloned() {
-            condition.visit(&mut |criterion| {
-                named.extend(criterion.values.iter().filter_map(|one| patient_of(criterion, one)));
-            });
-        }
-        let (patients, agents) = (required(query, patient_of), required(query, agent_of));
-        Ok(Self { library, query, after, is_descending, named, patients, agents })
+        let is_of_named = reader.own_records().is_some() || required(query, patient_of).is_some();
+        let agents = required(query, agent_of);
+        Ok(Self { library, query, reader, after, is_descending, named, is_of_named, agents })
     }
 
     /// The rank of a position in the log, and the position of a rank.
@@ -242,7 +252,7 @@ impl<'a> Scan<'a> {
     async fn logged(&self, wanted: usize) -> Result<Matches, ApiError> {
         let Range { mut start, end } = self.oriented_range(self.times().await?);
         start = start.max(self.after.map_or(i64::MIN, |after| after.0));
-        let mut length = if self.patients.is_some() { i64::MAX } else { SLICE_MICROS };
+        let mut length = if self.is_of_named { i64::MAX } else { SLICE_MICROS };
         let (mut matches, mut read, mut rendered) = (Vec::new(), 0, 0);
         while start < end {
             let slice = start..start.saturating_add(length).min(end);
@@ -254,8 +264,8 @@ impl<'a> Scan<'a> {
                 read += REVIEW_RECORDS_MAX;
                 continue;
             };
-            for rank in ranks {
-                matches.extend(self.matching(rank).await?.map(|one| (rank, one)));
+            for (rank, patients) in ranks {
+                matches.extend(self.matching(rank, &patients).await?.map(|one| (rank, one)));
                 rendered += 1;
                 if matches.len() >= wanted || rendered >= SEARCH_LOOKED_AT_MAX {
                     return Ok((matches, Some(rank)));
@@ -284,35 +294,33 @@ impl<'a> Scan<'a> {
         Ok(from.max(oldest)..to.min(newest.saturating_add(MICROS_PER_MINUTE)))
     }
 
-    /// The ranks of the candidates in a slice, and the number of all its records. `None` if it has
-    /// too many.
-    async fn slice(&self, slice: Range<i64>) -> Result<Option<(BTreeSet<Rank>, usize)>, ApiError> {
+    /// The candidates in a slice, and the number of records read. `None` if it has too many.
+    async fn slice(&self, slice: Range<i64>) -> Result<Option<(Candidates, usize)>, ApiError> {
         let gateway = self.library.searcher.gateway;
         let Range { start, end } = self.oriented_range(slice);
         let (from, to) = (Timestamp::from_unix_micros(start), Timestamp::from_unix_micros(end));
-        let entities: Vec<Option<EntityId>> = match &self.patients {
-            Some(keys) => keys.iter().map(|key| Some(gateway.patient(key))).collect(),
-            None => vec![None],
-        };
-        let (mut ranks, mut count) = (BTreeSet::new(), 0);
-        for entity in &entities {
+        // The trail of each named patient, then the whole log if other records can match.
+        let mut trails: Vec<Option<&String>> = self.named.iter().map(Some).collect();
+        trails.extend((!self.is_of_named).then_some(None));
+        let (mut ranks, mut count) = (Candidates::new(), 0);
+        for key in trails {
+            let entity = key.map(|key| gateway.patient(key));
             let stretch = Stretch { entity: entity.as_ref(), from, to };
+            let left = REVIEW_RECORDS_MAX.saturating_sub(count);
             let take = |TrailEntry { shard, index, record, .. }| {
                 count += 1;
                 let rank = self.oriented((record.at.unix_micros(), shard, index));
-                let is_agent = |all: &Vec<String>| {
-                    all.iter().any(|one| {
-                        [record.principal.as_str(), record.source.as_str()].contains(&one.as_str())
-                    })
+                let is_agent = |all: &BTreeSet<String>| {
+                    all.contains(record.principal.as_str()) || all.contains(record.source.as_str())
                 };
                 if *record.entity.tenant() == gateway.tenant
                     && self.is_ahead(rank)
                     && self.agents.as_ref().is_none_or(is_agent)
                 {
-                    ranks.insert(rank);
+                    ranks.entry(rank).or_default().extend(key.cloned());
                 }
             };
-            if !trail::visit(&self.library.snapshot, stretch, REVIEW_RECORDS_MAX, take).await? {
+            if !trail::visit(&self.library.snapshot, stretch, left, take).await? {
                 return Ok(None);
             }
         }
@@ -320,51 +328,26 @@ impl<'a> Scan<'a> {
     }
 
     /// The event at a rank, if it meets the conditions.
-    async fn matching(&self, rank: Rank) -> Result<Option<Arc<FoundMatch>>, ApiError> {
+    async fn matching(
+        &self,
+        rank: Rank,
+        patients: &BTreeSet<String>,
+    ) -> Result<Option<Arc<FoundMatch>>, ApiError> {
         let (library, (_, shard, index)) = (self.library, self.oriented(rank));
         let Some(entry) = trail::record_at(&library.snapshot, shard, index).await? else {
             return Ok(None);
         };
         let desk = library.searcher.gateway.facility(DESK);
-        let mut found = library.derived(render(&entry, &self.named)?, desk, entry.record.at);
+        let Some(event) = self.reader.render(&entry, patients)? else { return Ok(None) };
+        let mut found = library.derived(event, desk, entry.record.at);
         // A principal is no stored resource, but clients ask for `agent=NAME`.
         let (resource_type, id) = ("Practitioner".to_owned(), entry.record.principal.to_string());
         let agent = ReferenceValue { resource_type, id, ..ReferenceValue::default() };
-        found.indexed.values.push(("agent", SearchValue::Reference(agent)));
+        let as_url = ReferenceValue::read(entry.record.principal.as_str());
+        let names = [Some(agent), Some(as_url).filter(|name| !name.url.is_empty())];
+        let names = names.into_iter().flatten();
+        found.indexed.values.extend(names.map(|name| ("agent", SearchValue::Reference(name))));
         let found = Arc::new(found);
         Ok(library.meets(self.query, &found).await?.then_some(found))
     }
-}
-
-/// The values of the first criterion that every match meets and whose values all have a `name`.
-fn required(query: &Query, name: fn(&Criterion, &Wanted) -> Option<String>) -> Option<Vec<String>> {
-    query.conditions.iter().find_map(|condition| {
-        let Condition::Own(criterion) = condition else { return None };
-        criterion.values.iter().map(|one| name(criterion, one)).collect()
-    })
-}
-
-/// The key of the patient that a value asks for.
-fn patient_of(criterion: &Criterion, wanted: &Wanted) -> Option<String> {
-    let Wanted::Reference(to) = wanted else { return None };
-    let is_patient = match criterion.parameter.code {
-        "patient" => true,
-        "entity" => to.resource_type == "Patient",
-        _ => false,
-    };
-    (is_patient && criterion.modifier == Modifier::None && !to.id.is_empty()).then(|| to.id.clone())
-}
-
-/// The principal or source that a value asks for.
-fn agent_of(criterion: &Criterion, wanted: &Wanted) -> Option<String> {
-    if criterion.parameter.code != "agent" {
-        return None;
-    }
-    if let (Modifier::None, Wanted::Reference(to)) = (&criterion.modifier, wanted) {
-        return Some(to.id.clone()).filter(|id| !id.is_empty());
-    }
-    let (Modifier::Identifier, Wanted::Token { code, .. }) = (&criterion.modifier, wanted) else {
-        return None;
-    };
-    code.clone()
 }

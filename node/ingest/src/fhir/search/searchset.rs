@@ -78,6 +78,11 @@ fn entry(searcher: &Searcher<'_>, query: &Query, (found, mode): (&FoundMatch, &s
 /// Adds the warning that the result may be incomplete (LOSS-1).
 pub(super) fn warn_of_reindexing(bundle: &mut Value) {
     let text = "the search index is being completed after an upgrade; some matches may be missing";
+    warn(bundle, text);
+}
+
+/// Adds a warning that says why the result is incomplete.
+pub(super) fn warn(bundle: &mut Value, text: &str) {
     let outcome = message(text, "incomplete", IssueSeverity::Warning);
     let entry = json!({ "resource": outcome, "search": { "mode": "outcome" } });
     match bundle.get_mut("entry").and_then(Value::as_array_mut) {

@@ -70,7 +70,11 @@ async fn a_large_disclosure_is_paged_proven_and_accounted_for() {
     assert_eq!(get("/api/v1/audit/verify").await.at("/ok"), true);
 }
 
-fn draft(node: &Node, purpose: &str, operation: &str) -> schema_types::audit::AuditDraft {
+pub(super) fn draft(
+    node: &Node,
+    purpose: &str,
+    operation: &str,
+) -> schema_types::audit::AuditDraft {
     let origin = Origin {
         source: SourceId::new("api"),
         command_id: CommandId::new("c1"),
@@ -166,6 +170,8 @@ async fn only_those_who_may_read_the_log_find_its_records() {
     let (ada, udo) = (ward.token("ada").await, ward.token("udo").await);
     let found = ward.ask(&udo, "HOPERAT", ("GET", "/fhir/AuditEvent")).await.expect(200);
     let id = found.at("/entry/0/resource/id").as_str().unwrap();
-    assert!(ward.get(&ada, "/fhir/AuditEvent").await.expect(200).list("/entry").is_empty());
+    let stored = ward.get(&ada, "/fhir/AuditEvent").await.expect(200);
+    assert!(stored.list("/entry").len() == 1 && stored.text.contains("only stored AuditEvent"));
+    assert_eq!(stored.at("/entry/0/search/mode"), "outcome");
     ward.get(&ada, &format!("/fhir/AuditEvent/{id}")).await.expect(404);
 }

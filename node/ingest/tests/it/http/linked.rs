@@ -1,7 +1,8 @@
 //! Binary, Bundle, Device, Group and Person belong to their patients; a Subscription belongs to its
 //! creator; narratives have no active content.
 
-mod erasure;
+pub(super) mod erasure;
+mod others;
 
 use actors_runtime::trail;
 use axum::body::Body;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use actors_core::RecordForm;
-use actors_runtime::RuntimeConfig;
+use actors_patient::{Command, Patient};
+use actors_runtime::{Attachments, RuntimeConfig};
 use actors_store::keys::{self, Family};
 use actors_store::{MemoryStore, RangeQuery};
 use axum::body::Body;
@@ -13,19 +14,19 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use node_env::fake::{FakeDisk, ManualClock, SeededRng};
 use node_env::{Disk, Rng};
-use node_ingest::gateway::Caller;
+use node_ingest::gateway::{Caller, Origin};
 use node_ingest::limits::IngestLimits;
 use node_ingest::{file_linked_resources, quarantine};
 use node_store_sealed::{FileRoot, KeyringIn, SealedStore, SealingEnvironment};
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::SourceId;
+use schema_types::ids::{CommandId, MessageDigest, SourceId};
 use schema_types::phi::Phi;
 use serde_json::{Value, json};
 
-use super::{MARKER, binary, fill, letter, own, owner, p1, path, showing, store};
+use super::{MARKER, binary, fill, letter, others, own, owner, p1, path, showing, store};
 use crate::http::world::{Answer, NOW_MICROS, Node, TREATS};
 
-async fn encrypted() -> Node {
+pub(crate) async fn encrypted() -> Node {
     let clock = Arc::new(ManualClock::new(NOW_MICROS));
     let disk: Arc<dyn Disk> = Arc::new(FakeDisk::new(1));
     disk.create_dir(Path::new("/d")).unwrap();
@@ -162,7 +163,7 @@ async fn erasure_reaches_the_quarantine_and_reports_what_is_not_hers_alone() {
     let broken = |subject: Value| json!({ "resourceType": "Observation", "subject": subject });
     node.post("/fhir/Observation", &broken(p1())).await.expect(422);
     node.post("/fhir/Observation", &broken(json!({ "reference": "Patient/p2" }))).await.expect(422);
-    let hers = "MSH|^~\\&|LAB\rPID|1||MRN-p1^^^H||Canary^Ada";
+    let hers = "MSH|^~\\&|LAB\rPID|1||MRN-p1^^^urn:hospital||Canary^Ada";
     for text in
         [format!("{hers}\rNTE|1||{MARKER}"), format!("{hers}\rPID|2||MRN-p2^^^H||Canary^Bo")]
     {
@@ -211,4 +212,53 @@ async fn erasure_reaches_asynchronous_responses_and_exports() {
     let file = manifest.at("/output/0/url").as_str().unwrap().replace("http://localhost", "");
     let file = node.get(&file).await.expect(200).text;
     assert!(file.contains("MRN-p2") && !file.contains("MRN-p1"));
+}
+
+#[tokio::test]
+async fn erasure_reaches_resources_of_which_she_is_not_the_subject_key_1() {
+    for is_migrated in [false, true] {
+        let (node, is_upgraded) = older().await;
+        is_upgraded.store(!is_migrated, Ordering::SeqCst);
+        others::fill(&node).await;
+        is_upgraded.store(true, Ordering::SeqCst);
+        assert!(file_linked_resources(&node.gateway).await.unwrap());
+        for resource in others::hers() {
+            let text = |name: &str| resource[name].as_str().unwrap();
+            let name = (text("resourceType"), text("id"));
+            assert_eq!(owner(&node, name).await, node.gateway.patient("p1"), "{name:?}");
+        }
+        let erased = erase(&node).await;
+        let mut places = places(&erased);
+        places.sort_unstable();
+        assert_eq!(places, ["backup", "message-archive"], "{}", erased.text);
+        for resource in others::hers().iter().chain(&others::divisible()) {
+            assert_eq!(showing(&node, "ada", resource).await, [""; 0]);
+        }
+        for resource in others::divisible() {
+            node.get(&path(&resource)).await.expect(200);
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_migration_completes_erasures_of_earlier_releases_upg_1() {
+    let (node, is_upgraded) = older().await;
+    others::fill(&node).await;
+    let person = json!({ "resourceType": "Patient", "id": "p1", "name": [{ "family": MARKER }] });
+    let document = json!({ "resourceType": "Bundle", "id": "letter", "type": "collection",
+        "entry": [{ "resource": person }] });
+    store(&node, &document).await;
+    // As earlier releases did: only the record is erased.
+    let (caller, patient) = (Caller::unproven("officer", "PATRQT"), node.gateway.patient("p1"));
+    let (source, command_id) = (SourceId::new("api"), CommandId::new("erase"));
+    let origin = Origin { source, command_id, content: MessageDigest::default(), message: None };
+    let envelope = node.gateway.envelope(&caller, &origin, patient, Command::Erase);
+    node.gateway.runtime.submit::<Patient>(envelope, Attachments::default()).await.unwrap();
+    assert!(!showing(&node, "ada", &document).await.is_empty());
+    is_upgraded.store(true, Ordering::SeqCst);
+    assert!(file_linked_resources(&node.gateway).await.unwrap());
+    let left = [document, others::hers().swap_remove(0), others::divisible().swap_remove(0)];
+    for resource in &left {
+        assert_eq!(showing(&node, "ada", resource).await, [""; 0]);
+    }
 }
