@@ -44,7 +44,9 @@ pub(crate) const DESKS: [(&str, &str); 15] = [
 ];
 
 /// The groups of directories; see `policies.cedarschema`.
-pub(crate) const DIRECTORY_GROUPS: [&str; 2] = ["fhir-types", "reference-data"];
+pub(crate) const DIRECTORY_GROUPS: [&str; 3] = ["fhir-types", "reference-data", "payments"];
+/// Resource types of payments, which may cover several patients.
+const PAYMENT_TYPES: [&str; 2] = ["PaymentNotice", "PaymentReconciliation"];
 /// Resource types that say nothing about any patient.
 const REFERENCE_TYPES: [&str; 13] = [
     "CodeSystem",
@@ -129,7 +131,7 @@ enum Relation {
 
 impl Relation {
     fn of(ask: &Ask<'_>) -> Self {
-        let [types, reference_data] = DIRECTORY_GROUPS;
+        let [types, reference_data, payments] = DIRECTORY_GROUPS;
         let is_aggregate = || AGGREGATE_OPERATIONS.iter().any(|one| ask.operation.starts_with(one));
         match (ask.entity.kind(), ask.entity.key().strip_prefix("directory.")) {
             (EntityKind::Patient, _) if ask.grant.is_patient_of(ask.entity, ask.facts) => {
@@ -142,6 +144,8 @@ impl Relation {
                 } else if ask.facts.facilities.is_empty() {
                     // A directory that is asked for its content names itself in its facts.
                     Self::Directory(types)
+                } else if PAYMENT_TYPES.contains(&name) {
+                    Self::Directory(payments)
                 } else {
                     Self::None
                 }

@@ -15,7 +15,7 @@ mod follow;
 pub(crate) mod limits;
 mod notice;
 mod operations;
-mod owner;
+pub(crate) mod owner;
 mod post;
 pub(crate) mod register;
 pub(crate) mod rows;

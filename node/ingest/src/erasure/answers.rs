@@ -82,6 +82,9 @@ fn collect(resource: &Value, found: &mut BTreeSet<ResourceKey>) -> bool {
         return entries.all(|entry| collect(&entry["resource"], found));
     }
     collect_patients(resource, found);
+    if linked::is_filed(&key.resource_type) {
+        found.extend(linked::patients::sources(resource));
+    }
     let is_told = !key.id.is_empty() && !linked::TYPES.contains(&key.resource_type.as_str());
     found.insert(key);
     is_told

@@ -17,7 +17,7 @@ use super::bundle_ids::{Context, Effect, NewEntry, each_reference, sent_uuid};
 use super::claim::{CreateClaim, claim};
 use super::exchange::Exchange;
 use super::foreign_resources::name_visitors;
-use super::linked::attachments;
+use super::linked::entries;
 use super::place::SUBJECT_MEMBERS;
 use super::plan::{content_digest, without_version};
 use super::{conditional, index};
@@ -42,7 +42,7 @@ pub(crate) struct EntryNames {
     pub(crate) claims: BTreeMap<usize, CreateClaim>,
     /// Rows that say which server a resource came from, by place.
     pub(crate) origins: BTreeMap<usize, Mutation>,
-    /// The patients of Binary entries, by place.
+    /// The patients of entries that are linked to them through other entries, by place.
     pub(crate) owners: BTreeMap<usize, EntityId>,
     /// The ids that the placeholders stand for.
     pub(crate) placeholders: Placeholders,
@@ -97,7 +97,7 @@ async fn name_all(
     naming.rewrite(plan).await?;
     link_subjects(plan)?;
     let bundle = (&*plan, exchange.base_url.as_str());
-    naming.names.owners = attachments::owners_in(&exchange.gateway, snapshot, bundle).await?;
+    naming.names.owners = entries::owners_in(&exchange.gateway, snapshot, bundle).await?;
     Ok(naming.names)
 }
 

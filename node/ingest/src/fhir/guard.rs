@@ -1,30 +1,30 @@
 //! The part of a read decision that the owner of a resource cannot make: a linked resource may
-//! concern other patients or inherit their labels, and a Subscription is its creator's. Callers
-//! have asked the owner already.
+//! concern other patients or inherit their labels, an Observation of a device is its wearer's, and
+//! a Subscription is its creator's. Callers have asked the owner already.
 
 mod cohort;
+mod shared;
+mod wearer;
 
-use actors_core::Entity;
-use actors_core::access::Facts;
-use actors_patient::Patient;
+use actors_patient::Withheld;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use futures::FutureExt as _;
-use schema_fhir::ExtractContext;
+use schema_fhir::extract::security_labels;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::{EntityId, EntityKind, MessageDigest, SourceId};
+use schema_types::ids::{EntityId, EntityKind};
 use schema_types::phi::Phi;
 use schema_wire::journal::{StoredBody, StoredResource};
 use serde_json::Value;
 
 use super::linked::patients::{self, Names};
-use super::linked::{self, BINARY, GROUP, redact};
+use super::linked::{self, BINARY, BUNDLE, DEVICE, mentions, redact};
 use super::read::question;
 use super::renewed_snapshot::RenewedSnapshot;
 use super::search::FoundMatch;
-use super::stored;
+use super::{stored, worn};
 use crate::disclosure::Disclosure;
 use crate::gateway::{Caller, Gateway};
 use crate::subscriptions::creator;
@@ -32,10 +32,27 @@ use crate::subscriptions::register::SUBSCRIPTION;
 
 type Who<'a> = (&'a Gateway, &'a Caller);
 
-/// Whether resources of a type at an owner need this check.
+/// Whether this check can hide resources of a type at an owner. Others are at most masked.
 pub(crate) fn applies(owner: &EntityId, resource_type: &str) -> bool {
-    let is_outside = owner.kind() != EntityKind::Patient && linked::TYPES.contains(&resource_type);
-    is_outside || resource_type == BINARY || resource_type == SUBSCRIPTION
+    if owner.kind() == EntityKind::Patient {
+        return linked::is_filed(resource_type) && ![BUNDLE, DEVICE].contains(&resource_type);
+    }
+    linked::is_outside(owner, resource_type)
+        || worn::applies(owner, resource_type)
+        || resource_type == SUBSCRIPTION
+}
+
+/// The same for a caller from whom the owner withholds this much.
+pub(crate) fn can_hide((owner, withheld): (&EntityId, &Withheld), resource_type: &str) -> bool {
+    let is_open = owner.kind() == EntityKind::Patient && withheld.is_empty();
+    (!is_open || resource_type == BINARY) && applies(owner, resource_type)
+}
+
+/// What the check needs of a stored version; null for a deletion.
+pub(crate) fn body(owner: &EntityId, stored: &StoredResource) -> Result<Value, SubmitError> {
+    let is_measured = worn::applies(owner, &stored.meta.key.resource_type);
+    let body = if is_measured { stored::shown(stored, owner)? } else { stored::json(stored) };
+    Ok(body.unwrap_or_default())
 }
 
 /// The decision about one version.
@@ -45,8 +62,10 @@ struct Decision {
     is_hidden: bool,
     /// The patient because of whom it is hidden.
     refused_by: Option<EntityId>,
-    /// The members of a Group that are left out.
+    /// The references that are left out or masked.
     withheld: Names,
+    /// Whether the caller may see any of its patients.
+    is_reader: bool,
     /// Whether the query of a cohort is left out too.
     hides_query: bool,
     /// The patients that it discloses, other than its owner.
@@ -54,6 +73,10 @@ struct Decision {
 }
 
 impl Decision {
+    fn refused_by(patient: &EntityId) -> Self {
+        Self { is_hidden: true, refused_by: Some(patient.clone()), ..Self::default() }
+    }
+
     fn apply(&self, resource: Value) -> Option<Value> {
         if self.is_hidden || self.withheld.is_empty() {
             return (!self.is_hidden).then_some(resource);
@@ -94,13 +117,17 @@ async fn decide(
     (owner, key): (&EntityId, &ResourceKey),
     resource: &Value,
 ) -> Result<Decision, SubmitError> {
-    if !applies(owner, &key.resource_type) {
+    let is_measured = worn::applies(owner, &key.resource_type);
+    if key.resource_type != SUBSCRIPTION && !is_measured && !linked::is_linked(owner, resource) {
         return Ok(Decision::default());
     }
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     if key.resource_type == SUBSCRIPTION {
         let is_hidden = !creator::may_manage((gateway, caller), &snapshot, &key.id).await?;
         return Ok(Decision { is_hidden, ..Decision::default() });
+    }
+    if is_measured {
+        return wearer::decide((gateway, caller), &snapshot, (owner, key), resource).boxed().await;
     }
     decide_linked((gateway, caller), &snapshot, (owner, key), resource).boxed().await
 }
@@ -111,50 +138,11 @@ async fn decide_linked(
     (owner, key): (&EntityId, &ResourceKey),
     resource: &Value,
 ) -> Result<Decision, SubmitError> {
-    let context = ExtractContext {
-        tenant: gateway.tenant.clone(),
-        source: SourceId::new("fhir"),
-        message: MessageDigest::default(),
-        received_at: gateway.runtime.now(),
-    };
-    let labels = linked::labels(resource, &context);
+    let labels = security_labels(resource);
     if linked::is_cohort(resource) {
         return Box::pin(cohort::decide((gateway, caller), snapshot, (resource, &labels))).await;
     }
-    let desk = gateway.directory(&key.resource_type);
-    let mut disclosure = Disclosure::new(gateway, caller, (desk, &operation(key))).via("fhir");
-    let (mut decision, mut has_others) = (Decision::default(), false);
-    for (patient, names) in patients::of(gateway, snapshot, resource).await?.known {
-        let record = gateway.runtime.known_state::<Patient>(snapshot, &patient).await?;
-        let sees_label = |label: &String| {
-            let facts =
-                Facts { labels: vec![label.clone()], ..Patient::facts(&patient, &record.state) };
-            gateway.runtime.may_look(caller.asking(), &patient, facts)
-        };
-        let permit = disclosure.check_state(&patient, &record.state).filter(|permit| {
-            // A Binary is withheld together with the resources through which it is the patient's.
-            let mut sources = names.iter().filter_map(|name| name.split_once('/'));
-            let hides_source = key.resource_type == BINARY
-                && sources.any(|(of, id)| {
-                    let source = ResourceKey { resource_type: of.to_owned(), id: id.to_owned() };
-                    permit.withheld().hides(&source)
-                });
-            !hides_source && !permit.withheld().hides(key) && labels.iter().all(sees_label)
-        });
-        match permit {
-            Some(permit) if patient != *owner => {
-                disclosure.add(&permit);
-                has_others = true;
-            }
-            Some(_) => {}
-            None if key.resource_type == GROUP => decision.withheld.extend(names),
-            None => {
-                return Ok(Decision { is_hidden: true, refused_by: Some(patient), ..decision });
-            }
-        }
-    }
-    decision.disclosure = has_others.then_some(disclosure);
-    Ok(decision)
+    shared::decide((gateway, caller), snapshot, (owner, key), (resource, &labels)).await
 }
 
 /// What the caller may know of a resource, for matching. Nothing is audited.
@@ -176,6 +164,17 @@ pub(crate) async fn is_fully_visible(
     Ok(!decision.is_hidden && decision.withheld.is_empty())
 }
 
+/// Whether replacing or deleting a resource would remove references that are masked for the caller.
+pub(super) async fn would_lose(
+    who: Who<'_>,
+    (owner, key): (&EntityId, &ResourceKey),
+    (former, new): (&Value, Option<&Value>),
+) -> Result<bool, SubmitError> {
+    let decision = decide(who, (owner, key), former).await?;
+    let is_masked = decision.is_reader && !decision.is_hidden && !decision.withheld.is_empty();
+    Ok(is_masked && new.is_none_or(|new| !decision.withheld.is_subset(&patients::names_in(new))))
+}
+
 /// What may be sent of a resource, after the access is in the audit trail of its patients.
 pub(crate) async fn disclose(
     who: Who<'_>,
@@ -190,9 +189,6 @@ pub(crate) async fn disclose(
 
 /// Audits a match that came from [`visible`]; returns whether it may still be sent.
 pub(crate) async fn audit_match(who: Who<'_>, found: &FoundMatch) -> Result<bool, SubmitError> {
-    if !applies(&found.owner, &found.indexed.resource_type) {
-        return Ok(true);
-    }
     let key = found.key();
     let decision = decide(who, (&found.owner, &key), &found.resource).await?;
     let is_shown = !decision.is_hidden && decision.withheld.is_empty();
@@ -206,15 +202,20 @@ pub(crate) async fn disclose_stored(
     owner: &EntityId,
     mut stored: StoredResource,
 ) -> Result<Option<StoredResource>, SubmitError> {
-    if !applies(owner, &stored.meta.key.resource_type) {
+    let key = stored.meta.key.clone();
+    let may_be_masked =
+        || owner.kind() == EntityKind::Patient && mentions::may_name_others(owner, &stored);
+    if !applies(owner, &key.resource_type) && !may_be_masked() {
         return Ok(Some(stored));
     }
-    let body = stored::json(&stored).unwrap_or_default();
-    let Some(body) = Box::pin(disclose(who, (owner, &stored.meta.key), body)).await? else {
-        return Ok(None);
-    };
-    if stored.meta.key.resource_type == GROUP && !body.is_null() {
-        stored.body = StoredBody::Json(Phi::new(body.to_string().into_bytes()));
+    let body = body(owner, &stored)?;
+    let decision = Box::pin(decide(who, (owner, &key), &body)).await?;
+    let is_shown = !decision.is_hidden;
+    if !decision.withheld.is_empty()
+        && let Some(masked) = decision.apply(body)
+    {
+        stored.body = StoredBody::Json(Phi::new(masked.to_string().into_bytes()));
     }
-    Ok(Some(stored))
+    Box::pin(decision.record(who, &key)).await?;
+    Ok(is_shown.then_some(stored))
 }

@@ -1,24 +1,28 @@
-//! Resources that are linked to patients without having a subject: Binary, Bundle, Device, Group
-//! and Person.
+//! Resources that concern patients who are not their subject: by a reference to the patient, or to
+//! a resource in the patient's record.
 //!
-//! One that concerns exactly one patient is stored in that patient's record. Any other is stored
-//! outside the records, at its [`home`]; each access to it is then decided and audited for every
-//! patient that it concerns, and an erasure removes the patient from all of its versions.
+//! One that concerns exactly one patient is stored in that patient's record if its type
+//! [`is_filed`]. Any other without a subject is stored outside the records, at its [`home`]. Each
+//! access is decided and audited for every patient other than the owner, and an erasure removes the
+//! patient from all versions.
 
-pub(super) mod attachments;
+mod attachments;
+pub(super) mod entries;
 pub(crate) mod erasure;
 pub(super) mod filing;
+pub(super) mod mentions;
 mod messages;
 pub(crate) mod migration;
 pub(crate) mod patients;
 pub(super) mod redact;
+mod referrers;
 mod rows;
+mod types;
 pub(super) mod writes;
 
 use actors_core::RecordForm;
 use actors_runtime::SubmitError;
-use actors_store::Snapshot;
-use schema_fhir::{ExtractContext, Resource, extract};
+use actors_store::{Mutation, Snapshot};
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use serde_json::Value;
@@ -26,13 +30,10 @@ use serde_json::Value;
 use super::index;
 use crate::gateway::Gateway;
 
-pub(crate) const BINARY: &str = "Binary";
-pub(crate) const BUNDLE: &str = "Bundle";
-pub(crate) const DEVICE: &str = "Device";
-pub(crate) const GROUP: &str = "Group";
-pub(crate) const PERSON: &str = "Person";
-/// The linked types.
-pub(crate) const TYPES: [&str; 5] = [BINARY, BUNDLE, DEVICE, GROUP, PERSON];
+pub(crate) use self::types::{
+    BINARY, BUNDLE, DEVICE, GROUP, LIST, PATIENT, PERSON, PROVENANCE, TYPES, is_filed,
+    is_indivisible, is_outside,
+};
 
 /// The extension of a Group that contains the query whose result it is.
 pub(super) const COHORT_QUERY: &str = "urn:medulla:question";
@@ -57,8 +58,36 @@ pub(crate) fn key_of(resource: &Value) -> ResourceKey {
     ResourceKey { resource_type: text("resourceType"), id: text("id") }
 }
 
-/// The entity that must store a linked resource. `expected` is the patient of a Binary according
-/// to other entries of the same request.
+fn type_of(resource: &Value) -> &str {
+    resource["resourceType"].as_str().unwrap_or_default()
+}
+
+/// Whether the decision of the owner may not be enough for a resource. The store is not read.
+pub(super) fn is_linked(owner: &EntityId, resource: &Value) -> bool {
+    let of = type_of(resource);
+    if of == BINARY {
+        return true;
+    }
+    if owner.kind() == EntityKind::Patient {
+        let named = mentions::named(owner, resource);
+        return named.has_sources || !named.others.is_empty();
+    }
+    is_outside(owner, of) && (is_cohort(resource) || !patients::names_in(resource).is_empty())
+}
+
+/// The index rows of what a resource attaches and of the other patients whom it names. `base_url`
+/// is this server's, if known.
+pub(super) fn index_rows(owner: &EntityId, resource: &Value, base_url: &str) -> Vec<Mutation> {
+    if owner.kind() != EntityKind::Patient {
+        return Vec::new();
+    }
+    let mut rows = attachments::rows(owner, resource, base_url);
+    rows.extend(mentions::rows(owner, resource));
+    rows
+}
+
+/// The entity that must store a resource without a subject. `expected` is its patient according to
+/// other entries of the same request.
 pub(super) async fn owner(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
@@ -70,6 +99,9 @@ pub(super) async fn owner(
     if gateway.runtime.record_form() < RecordForm::Fifth {
         return Ok(home(gateway, &key));
     }
+    if let Some(patient) = expected.filter(|_| key.resource_type != BINARY) {
+        return Ok(patient.clone());
+    }
     let patients = patients::of(gateway, snapshot, resource).await?;
     if key.resource_type == BINARY && patients.known.is_empty() {
         // Content never leaves a record because a new version omits the security context.
@@ -79,20 +111,4 @@ pub(super) async fn owner(
         return Ok(expected.cloned().or(current).unwrap_or_else(|| home(gateway, &key)));
     }
     Ok(patients.sole().cloned().unwrap_or_else(|| home(gateway, &key)))
-}
-
-/// The security labels of a resource; those of a Bundle include the labels of its entries.
-pub(super) fn labels(resource: &Value, context: &ExtractContext) -> Vec<String> {
-    let entries = resource["entry"].as_array().into_iter().flatten();
-    let mut labels: Vec<String> =
-        entries.flat_map(|entry| labels(&entry["resource"], context)).collect();
-    // Only the members that carry labels are copied.
-    let members = ["resourceType", "meta", "securityLabel", "confidentiality"];
-    let outline = members.iter().filter_map(|name| Some((*name, resource.get(name)?.clone())));
-    if let Ok(outline) = Resource::from_value(outline.collect()) {
-        labels.extend(extract(&outline, context).marks.into_iter().flat_map(|marks| marks.labels));
-    }
-    labels.sort_unstable();
-    labels.dedup();
-    labels
 }

@@ -67,7 +67,7 @@ impl From<OwnerError> for ApiError {
 }
 
 /// The entity that a resource belongs to. `facts.id` must be set. `expected` is the patient of a
-/// Binary according to other entries of the same request.
+/// resource without a subject, according to other entries of the same request.
 pub(crate) async fn place(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
@@ -103,6 +103,9 @@ pub(crate) async fn place(
         && let Some(device) = device_of(facts, resource.value())
     {
         return Ok(gateway.device(&device));
+    }
+    if linked::is_filed(facts.resource_type) {
+        return Ok(linked::owner(gateway, snapshot, resource.value(), expected).boxed().await?);
     }
     Ok(gateway.directory_of(facts.resource_type, id))
 }

@@ -44,7 +44,7 @@ pub(crate) fn write(
 /// The changes to the search index when a record stores a version after `former`.
 pub(crate) fn search_rows(owner: &EntityId, body: &Value, former: Option<&Value>) -> Vec<Mutation> {
     let mut rows = found::changed_rows(owner, body, former.map(|former| (owner, former)));
-    rows.extend(super::linked::attachments::rows(owner, body, ""));
+    rows.extend(super::linked::index_rows(owner, body, ""));
     rows
 }
 

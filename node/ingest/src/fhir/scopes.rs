@@ -21,7 +21,9 @@ use schema_wire::journal::StoredResource;
 use serde_json::Value;
 
 use super::document::references;
+use super::linked;
 use super::read::refused;
+use super::renewed_snapshot::RenewedSnapshot;
 use super::search::Criteria;
 use super::stored;
 use crate::error::ApiError;
@@ -344,8 +346,8 @@ impl Restriction {
         Ok(false)
     }
 
-    /// Whether a `patient/` scope reaches a resource. Outside the patient's records it must refer
-    /// to no other patient, and either to this one or be of a shared type.
+    /// Whether a `patient/` scope reaches a resource. Outside the patient's records it must be of a
+    /// shared type or concern this patient; it may concern others only if a read masks them.
     async fn is_in_context(
         &self,
         (owner, resource): (&EntityId, &Value),
@@ -362,6 +364,13 @@ impl Restriction {
             return Ok(made.is_none_or(|made| {
                 scoped_grant(&made.authority).is_some_and(|by| has(&self.records, &by.patient))
             }));
+        }
+        if actions.contains(['r', 's']) && linked::is_outside(owner, of) {
+            let snapshot = RenewedSnapshot::begin(&self.gateway.runtime).await?;
+            let found = Box::pin(linked::patients::of(&self.gateway, &snapshot, resource)).await?;
+            let own = found.known.keys().filter(|one| has(&self.records, one.key())).count();
+            let has_others = own < found.known.len() || found.has_unknown;
+            return Ok(own > 0 && !(has_others && linked::is_indivisible(of)));
         }
         let mut patients = Vec::new();
         references(resource, &mut patients);

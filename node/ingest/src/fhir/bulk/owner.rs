@@ -282,7 +282,8 @@ impl OwnerReader {
             OwnerState::Facility(state) => &mut state.resources,
         };
         let is_plain = |meta: &ResourceMeta| {
-            meta.updated_at <= at && !guard::applies(&self.owner, &meta.key.resource_type)
+            meta.updated_at <= at
+                && !guard::can_hide((&self.owner, &self.withheld), &meta.key.resource_type)
         };
         known.values().all(is_plain).then(|| std::mem::take(known))
     }

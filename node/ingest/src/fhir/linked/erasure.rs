@@ -2,9 +2,9 @@
 
 use actors_patient::State;
 use actors_runtime::SubmitError;
-use actors_store::{KeyRange, RangeQuery, Snapshot};
-use schema_types::clinical::ResourceKey;
-use schema_types::ids::EntityId;
+use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot};
+use schema_types::clinical::{ResourceKey, ResourceMeta};
+use schema_types::ids::{EntityId, EntityKind};
 use schema_types::phi::Phi;
 use schema_wire::journal::{StoredBody, StoredResource};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::patients::{self, Names, Patients};
 use super::rows::{self, Versions};
-use super::{BINARY, filing, home, messages, redact};
+use super::{BINARY, filing, home, mentions, messages, migration, redact};
 use crate::error::ApiError;
 use crate::fhir::plan::plan_delete;
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
@@ -27,19 +27,24 @@ pub(crate) struct Target {
     pub(super) names: Names,
     /// Whether the version concerns nobody else.
     is_sole: bool,
+    /// The key of the other patient whose record stores it.
+    record: Option<String>,
 }
 
 impl Target {
     /// The target in a version for one of its patients; `None` for a Binary that is also another
     /// patient's, because its content cannot be divided.
     pub(super) fn of(
-        stored: &StoredResource,
+        (holder, stored): (&EntityId, &StoredResource),
         patients: &Patients,
         patient: &EntityId,
     ) -> Option<Self> {
         let (key, version) = (stored.meta.key.clone(), stored.meta.version);
-        let (names, is_sole) = (patients.known.get(patient)?.clone(), patients.sole().is_some());
-        (is_sole || key.resource_type != BINARY).then_some(Self { key, version, names, is_sole })
+        let record = (holder.kind() == EntityKind::Patient).then(|| holder.key().to_owned());
+        let names = patients.known.get(patient)?.clone();
+        let is_sole = record.is_none() && patients.sole().is_some();
+        let can_be_removed = is_sole || key.resource_type != BINARY;
+        can_be_removed.then_some(Self { key, version, names, is_sole, record })
     }
 }
 
@@ -53,31 +58,40 @@ pub(crate) struct Found {
     pub(crate) has_shared_message: bool,
 }
 
-/// Searches the resources outside the records. The record must still exist, because resources may
-/// name the patient by her identifiers.
+/// Searches the resources outside the records and in those of other patients. The record must still
+/// exist, because resources may name the patient by her identifiers.
 pub(crate) async fn find(
     gateway: &Gateway,
     (patient, state): (&EntityId, &State),
 ) -> Result<Found, ApiError> {
+    Box::pin(migration::index_references(gateway)).await?;
     // A Binary whose document was moved to another record must not be destroyed with this one.
     for key in state.resources.keys().filter(|key| key.resource_type == BINARY) {
         filing::file(gateway, &filing::node(), key).await?;
     }
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let identifiers = state.demographics.identifiers.iter().map(|one| one.value.expose().as_str());
-    // Only a body with one of these can name her; the last is part of every absolute reference.
-    let words: Vec<&str> = identifiers.chain([patient.key(), "/Patient/"]).collect();
-    let mut found = Found::default();
+    let mut words: Vec<&str> = identifiers.chain([patient.key()]).collect();
+    let mut places = mentions::naming(gateway, &snapshot, &words).await?;
+    places.retain(|(record, _)| record != patient);
     for key in rows::outside(gateway, &snapshot).await? {
-        let home = home(gateway, &key);
-        let mut versions = Versions::of(&home, &key);
+        places.insert((home(gateway, &key), key));
+    }
+    // This is part of every absolute reference to a patient.
+    words.push("/Patient/");
+    let mut found = Found::default();
+    for (holder, key) in places {
+        let mut versions = Versions::of(&holder, &key);
         while let Some(stored) = versions.next(&snapshot).await? {
-            let is_candidate = key.resource_type == BINARY || has_any(&stored, &words);
-            let Some(body) = is_candidate.then(|| stored::json(&stored)).flatten() else {
+            let Some(body) = stored::json(&stored) else { continue };
+            let is_candidate = key.resource_type == BINARY
+                || has_any(&stored, &words)
+                || !patients::sources(&body).is_empty();
+            if !is_candidate {
                 continue;
-            };
-            let patients = patients::of(gateway, &snapshot, &body).await?;
-            match Target::of(&stored, &patients, patient) {
+            }
+            let patients = patients::at(gateway, &snapshot, (&holder, &body)).await?;
+            match Target::of((&holder, &stored), &patients, patient) {
                 Some(target) => found.targets.push(target),
                 None if patients.known.contains_key(patient) => {
                     found.shared.push(format!("{BINARY}/{}", key.id));
@@ -85,6 +99,7 @@ pub(crate) async fn find(
                 None => {}
             }
         }
+        tokio::task::yield_now().await;
     }
     found.shared.dedup();
     let shared = KeyRange::prefix(&messages::shared_prefix(patient).finish());
@@ -107,15 +122,16 @@ pub(crate) async fn erase(
     patient: &EntityId,
     target: &Target,
 ) -> Result<bool, ApiError> {
-    let Target { key, version, names, is_sole } = target;
-    let (home, snapshot) = (home(gateway, key), RenewedSnapshot::begin(&gateway.runtime).await?);
+    let Target { key, version, names, is_sole, record } = target;
+    let home = record.as_ref().map_or_else(|| home(gateway, key), |other| gateway.patient(other));
+    let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let stored = rows::version(&snapshot, (&home, key), Some(*version)).await?;
     let Some((body, stored)) = stored.and_then(|one| Some((stored::json(&one)?, one))) else {
         return Ok(true);
     };
     let rest = match is_sole {
         true => json!({ "resourceType": key.resource_type, "id": key.id }),
-        false => redact::without(body, names),
+        false => redact::without(body.clone(), names),
     };
     let latest = rows::version(&snapshot, (&home, key), None).await?;
     if latest.is_some_and(|latest| latest.meta.version == *version) {
@@ -132,10 +148,29 @@ pub(crate) async fn erase(
         }
     }
     let mut before = rows::removal(&home, &stored);
-    let message = messages::of_version(gateway, &snapshot, (&home, &stored.meta), patient).await?;
-    let is_complete = message.as_ref().is_none_or(|message| message.is_exclusive);
-    before.extend(message.filter(|_| is_complete).into_iter().flat_map(|message| message.removal));
+    let removal = if record.is_some() {
+        // The message stays with the other patient's record.
+        before.extend(mentions::removal(&home, (&body, &rest)));
+        None
+    } else {
+        message_removal(gateway, &snapshot, (&home, &stored.meta), patient).await?
+    };
+    let is_complete = removal.is_some();
+    before.extend(removal.into_iter().flatten());
     let body = StoredBody::Json(Phi::new(rest.to_string().into_bytes()));
     rows::put(gateway, (&home, &StoredResource { meta: stored.meta, body }), before).await?;
     Ok(is_complete)
+}
+
+/// The mutations that remove the message behind a version; `None` if it must remain.
+async fn message_removal(
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
+    version: (&EntityId, &ResourceMeta),
+    patient: &EntityId,
+) -> Result<Option<Vec<Mutation>>, SubmitError> {
+    Ok(match messages::of_version(gateway, snapshot, version, patient).await? {
+        Some(message) => message.is_exclusive.then_some(message.removal),
+        None => Some(Vec::new()),
+    })
 }

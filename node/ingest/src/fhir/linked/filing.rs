@@ -14,7 +14,7 @@ use schema_wire::journal::StoredResource;
 use serde_json::Value;
 
 use super::rows::{self, Versions};
-use super::{BINARY, DEVICE, GROUP, home, messages, patients};
+use super::{BINARY, DEVICE, GROUP, LIST, home, index_rows, is_filed, messages, patients};
 use crate::error::ApiError;
 use crate::fhir::exchange::Exchange;
 use crate::fhir::plan::{PlannedWrite, WriteRequest, content_digest, plan};
@@ -72,7 +72,7 @@ pub(crate) fn file<'a>(
     key: &'a ResourceKey,
 ) -> BoxFuture<'a, Result<(), ApiError>> {
     Box::pin(async move {
-        if gateway.runtime.record_form() >= RecordForm::Fifth {
+        if gateway.runtime.record_form() >= RecordForm::Fifth && is_filed(&key.resource_type) {
             file_latest(gateway, caller, key).await?;
             file_versions(gateway, key).await?;
         }
@@ -112,6 +112,7 @@ async fn file_latest(
     let mut copy = copy(&exchange, &owner, &latest, &body)?;
     copy.rows = claim.rows;
     copy.rows.extend(found::changed_rows(&owner, &body, Some((&current, &body))));
+    copy.rows.extend(index_rows(&owner, &body, ""));
     copy.preconditions = claim.preconditions;
     commit(&exchange, &operation(key), vec![copy, marker(&current, key, version)]).await
 }
@@ -149,11 +150,11 @@ async fn file_versions(gateway: &Gateway, key: &ResourceKey) -> Result<(), ApiEr
         let Some(body) = stored::json(&stored) else { continue };
         let patients = patients::of(gateway, &snapshot, &body).await?;
         // Content from before the link was made is the patient's too, unlike an unused device or
-        // an empty group.
+        // an empty group or list.
         let follows = patients.known.is_empty()
             && !patients.has_unknown
             && current.kind() == EntityKind::Patient
-            && ![DEVICE, GROUP].contains(&key.resource_type.as_str());
+            && ![DEVICE, GROUP, LIST].contains(&key.resource_type.as_str());
         let Some(patient) = patients.sole().or(follows.then_some(&current)) else { continue };
         if count_version(gateway, (patient, *patient == current), &stored, &body).await? {
             let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;

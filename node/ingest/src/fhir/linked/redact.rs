@@ -1,9 +1,11 @@
-//! Removes patients from a resource that concerns several.
+//! Removes patients from a resource that concerns several, and findings from their container.
 
+use actors_core::purpose::Needless;
+use actors_patient::{State, Withheld};
 use serde_json::{Map, Value, json};
 
 use super::patients::{Names, patient_names, reference_name};
-use super::{BUNDLE, GROUP, PERSON};
+use super::{BUNDLE, GROUP, LIST, PERSON};
 use crate::fhir::place::SUBJECT_MEMBERS;
 
 const ABSENT: &str = "http://hl7.org/fhir/StructureDefinition/data-absent-reason";
@@ -31,6 +33,10 @@ pub(crate) fn without(mut resource: Value, names: &Names) -> Value {
                 target.shift_remove("display");
             }
         }
+        LIST => retain(map, "entry", |entry| !refers(&entry["item"], names)),
+        "PaymentReconciliation" => retain(map, "detail", |detail| {
+            !refers(&detail["request"], names) && !refers(&detail["response"], names)
+        }),
         BUNDLE => remove_entries(map, names),
         _ => {}
     }
@@ -45,6 +51,51 @@ pub(crate) fn label(resource: &mut Value) {
     let mut labels = resource["meta"]["security"].as_array().cloned().unwrap_or_default();
     labels.push(json!({ "system": LABELS, "code": REDACTED }));
     resource["meta"]["security"] = Value::Array(labels);
+}
+
+/// Removes the contained resources that payment does not need, the references to them, and the
+/// narrative, which may repeat them.
+pub(crate) fn contained_findings(resource: &mut Value) {
+    const DEFINITIONS: [&str; 6] = [
+        "CodeSystem",
+        "ConceptMap",
+        "HealthcareService",
+        "InsurancePlan",
+        "Questionnaire",
+        "ValueSet",
+    ];
+    let Some(map) = resource.as_object_mut().filter(|map| map.contains_key("contained")) else {
+        return;
+    };
+    let withheld = Withheld::of(&State::default(), &[Needless::Findings.label()]);
+    let mut removed = Vec::new();
+    retain(map, "contained", |contained| {
+        let key = super::key_of(contained);
+        let is_kept = !withheld.hides(&key)
+            || IMPERSONAL.iter().chain(&DEFINITIONS).any(|name| key.resource_type == *name);
+        if !is_kept {
+            removed.push(format!("#{}", key.id));
+        }
+        is_kept
+    });
+    if !removed.is_empty() {
+        map.shift_remove("text");
+        removed.sort_unstable();
+        mask_local_references(resource, &removed);
+        label(resource);
+    }
+}
+
+/// `targets` are sorted.
+fn mask_local_references(value: &mut Value, targets: &[String]) {
+    let is_target = |text: &str| targets.binary_search_by(|one| one.as_str().cmp(text)).is_ok();
+    if value["reference"].as_str().is_some_and(is_target) {
+        *value = json!({ "extension": [{ "url": ABSENT, "valueCode": "masked" }] });
+    } else if let Some(members) = value.as_object_mut() {
+        members.values_mut().for_each(|member| mask_local_references(member, targets));
+    } else if let Some(items) = value.as_array_mut() {
+        items.iter_mut().for_each(|item| mask_local_references(item, targets));
+    }
 }
 
 /// Whether a resource has that label.

@@ -6,11 +6,13 @@ use actors_runtime::{Host, SubmitError, blob, entity_ref, load, query};
 use actors_store::tuple::TupleReader;
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, Transaction, keys};
 use bytes::Bytes;
+use schema_r4::definitions::resource_types;
 use schema_types::clinical::{ResourceKey, ResourceMeta};
 use schema_types::ids::{EntityId, EntityKind, MessageDigest, TenantId};
 use schema_wire::journal::{StoredResource, encode_resource};
 
-use super::{DEVICE, TYPES};
+use super::DEVICE;
+use super::types::is_impersonal;
 use crate::gateway::Gateway;
 use crate::limits::PAGE_ITEMS_MAX;
 
@@ -48,13 +50,16 @@ impl Owners {
     }
 }
 
-/// The linked resources that have, or had, versions outside the records.
+/// The resources that have, or had, versions outside the records and can concern patients.
 pub(super) async fn outside(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
 ) -> Result<Vec<ResourceKey>, SubmitError> {
     let mut found = Vec::new();
-    for resource_type in TYPES.into_iter().filter(|of| *of != DEVICE) {
+    for &resource_type in resource_types() {
+        if resource_type == DEVICE || is_impersonal(resource_type) {
+            continue;
+        }
         let directory = load::load::<Facility>(snapshot, &gateway.directory(resource_type)).await?;
         found.extend(directory.state.resources.into_keys());
     }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use actors_core::Authority;
+use actors_core::access::SYSTEM_ROLE;
 use actors_patient::Patient;
 use actors_patient::command::WriteMode;
 use actors_runtime::SubmitError;
@@ -13,16 +15,21 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 use serde_json::Value;
 
-use super::{BINARY, GROUP, TYPES, attachments, home, key_of, patients, redact};
+use super::{
+    BINARY, attachments, home, is_indivisible, is_linked, key_of, mentions, patients, redact,
+};
+use crate::disclosure::Disclosure;
 use crate::error::ApiError;
 use crate::fhir::exchange::Exchange;
 use crate::fhir::follow_up::FollowUp;
-use crate::gateway::Origin;
+use crate::fhir::{guard, index};
+use crate::gateway::{Caller, Origin};
+use crate::subscriptions::owner::may_see_version;
 
 /// A version of a resource with the entity that stores it.
 type Version<'a> = Option<(&'a EntityId, &'a Value)>;
 
-/// A write of a resource outside the records of its patients.
+/// A write, with the patients whom it concerns and whose records do not store the resource.
 #[derive(Debug, Clone)]
 pub(crate) struct SharedWrite {
     key: ResourceKey,
@@ -52,22 +59,90 @@ impl SharedWrite {
         gateway.runtime.record_touching(draft, &self.patients).await
     }
 
-    async fn check(&self, exchange: &Exchange, snapshot: &dyn Snapshot) -> Result<(), ApiError> {
+    /// Records a denial at `entity` and returns its error.
+    async fn deny(&self, exchange: &Exchange, entity: &EntityId, reason: &str) -> ApiError {
+        let Exchange { gateway, caller, .. } = exchange;
+        let ((action, operation), code) = (self.note(), ErrorCode::AccessDenied);
+        let what = (action, operation.as_str(), AuditOutcome::Denied(code));
+        let draft = gateway.draft(caller, &exchange.origin(""), entity.clone(), what);
+        match gateway.runtime.record(draft, Vec::new()).await {
+            Ok(()) => ApiError::new(code, reason),
+            Err(error) => error.into(),
+        }
+    }
+
+    async fn check_patient(
+        &self,
+        exchange: &Exchange,
+        snapshot: &dyn Snapshot,
+        patient: &EntityId,
+    ) -> Result<(), ApiError> {
         let Exchange { gateway, caller, .. } = exchange;
         let (action, operation) = self.note();
-        for patient in &self.patients {
-            let known = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
-            let (record, what) = ((patient, &known.state), (action, operation.as_str()));
-            if !gateway.runtime.may_change::<Patient>(caller.asking(), record, what) {
-                let code = ErrorCode::AccessDenied;
-                let what = (action, operation.as_str(), AuditOutcome::Denied(code));
-                let draft = gateway.draft(caller, &exchange.origin(""), patient.clone(), what);
-                gateway.runtime.record(draft, Vec::new()).await?;
-                return Err(ApiError::new(code, "no policy allows this"));
-            }
+        let known = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
+        let (record, what) = ((patient, &known.state), (action, operation.as_str()));
+        if gateway.runtime.may_change::<Patient>(caller.asking(), record, what) {
+            return Ok(());
+        }
+        Err(self.deny(exchange, patient, "no policy allows this").await)
+    }
+
+    /// Denies a write that would remove what a reader was not shown.
+    async fn check_loss(
+        &self,
+        exchange: &Exchange,
+        (owner, former): (&EntityId, &Value),
+        new: Option<&Value>,
+    ) -> Result<(), ApiError> {
+        let mut is_lost = !is_indivisible(&self.key.resource_type)
+            && new.is_some_and(redact::is_labelled)
+            && !redact::is_labelled(former);
+        if !is_lost {
+            Box::pin(check_visible(exchange, self.mode, (owner, former))).await?;
+            let who = (&exchange.gateway, &exchange.caller);
+            is_lost = !is_system(exchange)
+                && guard::would_lose(who, (owner, &self.key), (former, new)).await?;
+        }
+        if is_lost {
+            let reason = "parts of this resource were withheld, and would be lost";
+            return Err(self.deny(exchange, owner, reason).await);
         }
         Ok(())
     }
+
+    /// Denies attaching a Binary that the caller cannot read, if that could make it readable.
+    async fn check_attachment(
+        &self,
+        exchange: &Exchange,
+        snapshot: &dyn Snapshot,
+        (record, binary): (&EntityId, &ResourceKey),
+    ) -> Result<(), ApiError> {
+        let Exchange { gateway, caller, .. } = exchange;
+        let owner = index::owner(snapshot, &gateway.tenant, BINARY, &binary.id).await?;
+        let Some(owner) = owner.map(|one| one.entity).filter(|owner| owner != record) else {
+            return Ok(());
+        };
+        // An app that only writes for a patient would still hand the content to that patient.
+        let types = [self.key.resource_type.as_str()];
+        let is_confined = exchange.scopes().only_records(&types, "cu").is_some();
+        let reading = Disclosure::new(gateway, caller, (record.clone(), "fhir-read Binary"));
+        let could_gain = is_confined
+            || (!is_system(exchange) && reading.check(snapshot, record).await?.is_some());
+        if could_gain && !may_see_version((gateway, snapshot), caller, (&owner, binary, 0)).await? {
+            let reason = "a Binary can be attached only by a caller who may read it";
+            return Err(self.deny(exchange, record, reason).await);
+        }
+        Ok(())
+    }
+}
+
+/// Sending systems are never stopped by what they may not read.
+fn is_system(exchange: &Exchange) -> bool {
+    matches!(&exchange.caller.authority, Authority::Granted(grant) if grant.has_role(SYSTEM_ROLE))
+}
+
+fn is_record(owner: &EntityId) -> bool {
+    owner.kind() == EntityKind::Patient
 }
 
 /// Checks a write of any type against the patients of the former and of the new version, and
@@ -78,39 +153,82 @@ pub(crate) async fn check(
     mode: WriteMode,
     (former, new): (Version<'_>, Version<'_>),
 ) -> Result<Vec<FollowUp>, ApiError> {
-    let is_record = |owner: &EntityId| owner.kind() == EntityKind::Patient;
     let Some((_, resource)) = new.or(former) else { return Ok(Vec::new()) };
-    if !TYPES.iter().any(|of| resource["resourceType"] == *of) {
-        let attached = new.filter(|(owner, _)| is_record(owner));
-        let attached = attached.map(|(_, new)| attachments::binaries(new, &exchange.base_url));
-        let file = |id| FollowUp::File(ResourceKey { resource_type: BINARY.to_owned(), id });
-        return Ok(attached.into_iter().flatten().map(file).collect());
-    }
-    let key = key_of(resource);
-    if let (Some((_, former)), Some((_, new))) = (former, new)
-        && key.resource_type == GROUP
-        && redact::is_labelled(new)
-        && !redact::is_labelled(former)
+    let mut write = SharedWrite { key: key_of(resource), mode, patients: Vec::new() };
+    let (gateway, mut follow_ups) = (&exchange.gateway, Vec::new());
+    if let Some((record, new)) = new
+        && is_record(record)
     {
-        let reason = "members were withheld from this copy of the Group, and would be lost";
-        return Err(ApiError::new(ErrorCode::AccessDenied, reason));
-    }
-    let mut concerned = BTreeSet::new();
-    for (owner, version) in [former, new].into_iter().flatten() {
-        if !is_record(owner) {
-            let patients = patients::of(&exchange.gateway, snapshot, version).await?;
-            concerned.extend(patients.known.into_keys());
+        let attached = attachments::binaries(new, &exchange.base_url);
+        let kept = former.filter(|(owner, _)| *owner == record && !attached.is_empty());
+        let kept = kept.map(|(_, former)| attachments::binaries(former, &exchange.base_url));
+        for id in attached {
+            let is_kept = kept.as_ref().is_some_and(|kept| kept.contains(&id));
+            let binary = ResourceKey { resource_type: BINARY.to_owned(), id };
+            if !is_kept {
+                Box::pin(write.check_attachment(exchange, snapshot, (record, &binary))).await?;
+            }
+            follow_ups.push(FollowUp::File(binary));
+        }
+        if former.is_some_and(|(owner, _)| !is_record(owner)) {
+            follow_ups.push(FollowUp::File(write.key.clone()));
         }
     }
-    let mut follow_ups = Vec::new();
-    if former.is_some_and(|(owner, _)| !is_record(owner)) && new.is_some_and(|one| is_record(one.0))
-    {
-        follow_ups.push(FollowUp::File(key.clone()));
+    // Patients whom another's record names are audited, but do not stop the care of its patient.
+    let (mut deciding, mut concerned) = (BTreeSet::new(), BTreeSet::new());
+    for version in [former, new] {
+        let Some((owner, version)) = version else { continue };
+        if !is_record(owner) && is_linked(owner, version) {
+            deciding.extend(patients::of(gateway, snapshot, version).await?.known.into_keys());
+        } else if is_record(owner) && !mentions::named(owner, version).others.is_empty() {
+            let mut named = Box::pin(patients::at(gateway, snapshot, (owner, version))).await?;
+            named.known.remove(owner);
+            concerned.extend(named.known.into_keys());
+        }
     }
+    for patient in &deciding {
+        Box::pin(write.check_patient(exchange, snapshot, patient)).await?;
+    }
+    if let Some((owner, former)) = former
+        && is_linked(owner, former)
+    {
+        Box::pin(write.check_loss(exchange, (owner, former), new.map(|(_, new)| new))).await?;
+    }
+    concerned.append(&mut deciding);
     if !concerned.is_empty() {
-        let write = SharedWrite { key, mode, patients: concerned.into_iter().collect() };
-        write.check(exchange, snapshot).await?;
+        write.patients = concerned.into_iter().collect();
         follow_ups.push(FollowUp::Audit(write));
     }
     Ok(follow_ups)
+}
+
+/// Refuses to replace or delete a version that is withheld from the user. Its owner does not know
+/// all labels: a Binary has those of its document, and a Group those of its members.
+async fn check_visible(
+    exchange: &Exchange,
+    mode: WriteMode,
+    (owner, former): (&EntityId, &Value),
+) -> Result<(), ApiError> {
+    let Exchange { gateway, caller, .. } = exchange;
+    // A cohort only stores the result of a query.
+    if caller.asking().is_emergency() || super::is_cohort(former) {
+        return Ok(());
+    }
+    let Some(authority) = gateway.runtime.user_behind(caller.asking(), &gateway.patient("")) else {
+        return Ok(());
+    };
+    let (user, key) = (Caller { authority, ..caller.clone() }, key_of(former));
+    let is_visible = if is_record(owner) {
+        guard::visible((gateway, &user), (owner, &key), former.clone()).await?.is_some()
+    } else {
+        guard::is_fully_visible((gateway, &user), (owner, &key), former).await?
+    };
+    if is_visible {
+        return Ok(());
+    }
+    let (action, operation) = SharedWrite { key, mode, patients: Vec::new() }.note();
+    let what = (action, operation.as_str(), AuditOutcome::Denied(ErrorCode::AccessDenied));
+    let draft = gateway.draft(caller, &exchange.origin(""), owner.clone(), what);
+    gateway.runtime.record(draft, Vec::new()).await?;
+    Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"))
 }
