@@ -22,6 +22,7 @@ use schema_types::time::Timestamp;
 use schema_wearable::messages::DeviceMessage;
 use serde_json::Value;
 
+use crate::disclosure::DeviceWrite;
 use crate::error::ApiError;
 use crate::foreign::{self, ForeignFile};
 use crate::gateway::{Caller, Gateway, Origin};
@@ -31,7 +32,7 @@ pub(crate) use attribution::{NamedPatient, check_patients, is_associated};
 pub(crate) use file::take_file;
 pub(crate) use rates::DeviceRates;
 pub(crate) use strip::{COLUMNS, DrawnPart, draw};
-pub(crate) use waveforms::Waveforms;
+pub(crate) use waveforms::{Curve, Stretch, Waveforms};
 
 /// What became of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -139,11 +140,13 @@ pub async fn take_batch(
         message: Some(digest),
     };
     let command = Command::RecordSamples { summary, observations };
+    let write = DeviceWrite::check((gateway, caller), &origin, (&device, &command)).await?;
     let envelope = gateway.envelope(caller, &origin, device, command);
     let archive = Some(received.raw.clone()).filter(|raw| !raw.is_empty());
     let urgency = Urgency::Bulk;
     let attachments = Attachments { once: is_named, archive, urgency, ..Attachments::default() };
     let outcome = gateway.runtime.submit::<Device>(envelope, attachments).await?;
+    write.record((gateway, caller), &origin).await?;
     gateway.registry.waveforms.note(&curves);
     let was_done = matches!(outcome, Outcome::Repeated { .. });
     let recorded = match outcome.into_reply() {
@@ -182,6 +185,15 @@ pub(crate) fn curves<'a>(
 ) -> Vec<Observation> {
     let is_curve = |one: &&Observation| matches!(one.value, ObservationValue::Sampled { .. });
     observations.into_iter().filter(is_curve).cloned().collect()
+}
+
+/// The same for observations that were sent to a patient.
+pub(crate) fn curves_of(patient: &EntityId, observations: &[Observation]) -> Vec<Observation> {
+    let mut curves = curves(observations);
+    for curve in &mut curves {
+        curve.details.named_patient = Some(patient.clone());
+    }
+    curves
 }
 
 /// The FHIR Observations of a batch. Their ids are ours: unique per device, the same for a repeat;

@@ -5,6 +5,7 @@
 //! cannot respond with patient data without having done both: see [`Receipt`].
 
 mod checks;
+mod device_writes;
 mod devices;
 mod query;
 mod receipt;
@@ -20,6 +21,8 @@ use schema_types::ids::EntityId;
 
 use crate::gateway::{Caller, Gateway, Origin};
 
+pub(crate) use self::device_writes::{DeviceWrite, Writer};
+pub(crate) use self::devices::strip;
 pub use self::devices::{VisibleDevice, device};
 pub use self::query::QueryAccess;
 pub use self::receipt::{Content, Receipt};

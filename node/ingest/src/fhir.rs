@@ -67,6 +67,7 @@ mod terminology;
 mod versions;
 mod whole_search;
 pub(crate) mod whom;
+mod worn;
 pub(crate) mod write;
 
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Runs a query, in this order: check the purpose, take a permit, open one snapshot, scan within
 //! the time limit, write the audit record, answer (AUD-1, ACK-1).
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,7 +11,7 @@ use actors_core::{Authority, purpose};
 use actors_runtime::live::{self, RowKeys};
 use actors_runtime::{AccessRequest, PageView, Runtime, SubmitError};
 use chrono::{DateTime, Datelike};
-use schema_types::ids::{CommandId, EntityId, PrincipalId, SourceId, TenantId};
+use schema_types::ids::{CommandId, EntityId, EntityKind, PrincipalId, SourceId, TenantId};
 use schema_types::live::{ColumnType, packed_date};
 use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 use tokio::sync::Semaphore;
@@ -118,7 +119,7 @@ pub async fn run(
     Ok(answer)
 }
 
-/// The answer and the entities that it identifies. Nobody may see it before its audit record is
+/// The answer and the entities that it discloses. Nobody may see it before its audit record is
 /// durable.
 async fn look(
     runtime: &Runtime,
@@ -151,22 +152,28 @@ async fn look(
     };
     let found = scan.run().await?;
     let (matched, scanned) = (found.matched, found.scanned);
-    let at = Row { live: None, key: &[], keys: &keys, cells: &[], moment };
+    let at = Row { live: None, key: &[], keys: &keys, withheld_slot: None, cells: &[], moment };
+    let counted = found.members.clone();
     let AnswerRows { rows, truncated } = found.into_answered(plan, limits, &at);
     let identified = rows.iter().filter(|row| !row.row_key.is_empty());
-    let disclosed = identified.map(|row| entity(tenant, query, (&keys, row)));
-    let disclosed = disclosed.collect::<Result<Vec<EntityId>, SubmitError>>()?;
+    let entities = identified.map(|row| entity(tenant, query, (&keys, row)));
+    let entities = entities.collect::<Result<Vec<EntityId>, SubmitError>>()?;
+    let patients = rows.iter().flat_map(|row| &row.patients).chain(counted.disclosed());
+    let patients = patients.map(|key| {
+        EntityId::new(tenant.clone(), EntityKind::Patient, &String::from_utf8_lossy(key))
+    });
+    let disclosed: BTreeSet<EntityId> = patients.chain(entities.iter().cloned()).collect();
     let answer = QueryAnswer {
         columns: query.columns(),
         rows: rows.into_iter().map(|row| values(&plan.outputs, row)).collect(),
-        entities: if plan.grouping.is_none() { disclosed.clone() } else { Vec::new() },
+        entities: if plan.grouping.is_none() { entities } else { Vec::new() },
         matched,
         scanned,
         version,
         truncated,
         complete,
     };
-    Ok((answer, disclosed))
+    Ok((answer, Vec::from_iter(disclosed)))
 }
 
 /// Clears the flag, also when the task is dropped half way because the node stops.

@@ -45,7 +45,7 @@ pub(crate) struct QuerySummary<'a> {
     pub(crate) entities: &'a [EntityId],
 }
 
-/// Records a query that was answered, with a pointer from every entity whose row is shown.
+/// Records a query that was answered, with a pointer from every entity that it discloses.
 pub(crate) async fn answered(
     runtime: &Runtime,
     tenant: &TenantId,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use crate::error::QueryError;
 use crate::limits::QueryLimits;
+use crate::members::{Members, PatientKey, Subject};
 use crate::plan::{Aggregate, AggregateKind, Grouping, QueryPlan};
 use crate::rank;
 use crate::tree::{Any, Cell, Row};
@@ -16,6 +17,8 @@ pub(crate) struct Ranked {
     pub(crate) rank: Vec<u8>,
     /// The key of the live row. Empty for a group, unless it is grouped by the entity's key.
     pub(crate) row_key: Box<[u8]>,
+    /// The patients that it discloses.
+    pub(crate) patients: Vec<PatientKey>,
     pub(crate) cells: Vec<Cell>,
 }
 
@@ -54,11 +57,12 @@ impl TopRows {
     }
 
     /// Takes a row, of which only a better one than the last is ever copied.
-    pub(crate) fn take(&mut self, plan: &QueryPlan, row: &Row<'_>) {
-        self.take_as(plan, row, row.key);
-    }
-
-    fn take_as(&mut self, plan: &QueryPlan, row: &Row<'_>, row_key: &[u8]) {
+    fn take(
+        &mut self,
+        plan: &QueryPlan,
+        (row, row_key): (&Row<'_>, &[u8]),
+        patients: impl FnOnce() -> Vec<PatientKey>,
+    ) {
         self.scratch.clear();
         for order in &plan.orders {
             push_ranked(&mut self.scratch, &order.value, row, order.descending);
@@ -69,7 +73,8 @@ impl TopRows {
             return;
         }
         let cells = plan.outputs.iter().map(|output| output.value.cell(row)).collect();
-        self.keep(Ranked { rank: self.scratch.clone(), row_key: row_key.into(), cells });
+        let rank = self.scratch.clone();
+        self.keep(Ranked { rank, row_key: row_key.into(), patients: patients(), cells });
     }
 
     fn keep(&mut self, row: Ranked) {
@@ -107,6 +112,7 @@ pub(crate) struct Groups {
 struct GroupRow {
     keys: Vec<Cell>,
     counters: Vec<AggregateState>,
+    members: Members,
     /// As [`Ranked::row_key`].
     row_key: Box<[u8]>,
 }
@@ -117,6 +123,8 @@ struct AggregateState {
     count: u64,
     sum: f64,
     extreme: Cell,
+    /// Those who have a value: a large group may have few.
+    members: Members,
 }
 
 impl Groups {
@@ -124,17 +132,22 @@ impl Groups {
         Self { max, groups: BTreeMap::new(), scratch: Vec::new() }
     }
 
-    fn take(&mut self, grouping: &Grouping, row: &Row<'_>) -> Result<(), QueryError> {
+    fn take(
+        &mut self,
+        grouping: &Grouping,
+        row: &Row<'_>,
+        subject: &Subject<'_>,
+    ) -> Result<(), QueryError> {
         self.scratch.clear();
         for key in &grouping.keys {
             push_ranked(&mut self.scratch, key, row, false);
         }
         if let Some(group) = self.groups.get_mut(self.scratch.as_slice()) {
-            group.count(grouping, row);
+            group.count(grouping, row, subject);
             return Ok(());
         }
         let mut group = GroupRow::new(grouping.keys.iter().map(|key| key.cell(row)), grouping);
-        group.count(grouping, row);
+        group.count(grouping, row, subject);
         if grouping.is_by_entity() {
             group.row_key = row.key.into();
         }
@@ -176,11 +189,12 @@ impl Groups {
         let mut passed = 0;
         for (rank, mut group) in self.groups {
             let row_key = std::mem::take(&mut group.row_key);
+            let patients = group.disclosed();
             let cells = group.into_cells(grouping);
             let row = Row { live: None, key: &rank, cells: &cells, ..*at };
             if plan.having.as_ref().is_none_or(|having| having.value(&row) == Some(true)) {
                 passed += 1;
-                first.take_as(plan, &row, &row_key);
+                first.take(plan, (&row, &row_key), || patients);
             }
         }
         (first, passed)
@@ -189,24 +203,39 @@ impl Groups {
 
 impl GroupRow {
     fn new(keys: impl Iterator<Item = Cell>, grouping: &Grouping) -> Self {
-        let counter = AggregateState { count: 0, sum: 0.0, extreme: Cell::Missing };
+        let counter =
+            AggregateState { count: 0, sum: 0.0, extreme: Cell::Missing, members: Members::new() };
         let counters = vec![counter; grouping.aggregates.len()];
-        Self { keys: keys.collect(), counters, row_key: Box::default() }
+        Self { keys: keys.collect(), counters, members: Members::new(), row_key: Box::default() }
     }
 
-    fn count(&mut self, grouping: &Grouping, row: &Row<'_>) {
+    fn count(&mut self, grouping: &Grouping, row: &Row<'_>, subject: &Subject<'_>) {
+        self.members.add(subject);
         for (counter, aggregate) in self.counters.iter_mut().zip(&grouping.aggregates) {
-            counter.take(aggregate, row);
+            if counter.take(aggregate, row) {
+                counter.members.add(subject);
+            }
         }
     }
 
+    fn disclosed(&self) -> Vec<PatientKey> {
+        let counted = self.counters.iter().flat_map(|counter| counter.members.disclosed());
+        let mut patients: Vec<_> =
+            self.members.disclosed().iter().chain(counted).cloned().collect();
+        patients.sort_unstable();
+        patients.dedup();
+        patients
+    }
+
     fn merge(&mut self, other: Self, grouping: &Grouping) {
+        self.members.merge(other.members);
         let aggregates = grouping.aggregates.iter();
         for ((counter, other), aggregate) in
             self.counters.iter_mut().zip(other.counters).zip(aggregates)
         {
             counter.count += other.count;
             counter.sum += other.sum;
+            counter.members.merge(other.members);
             counter.keep_extreme(other.extreme, aggregate.kind);
         }
     }
@@ -219,24 +248,26 @@ impl GroupRow {
 }
 
 impl AggregateState {
-    fn take(&mut self, aggregate: &Aggregate, row: &Row<'_>) {
-        match aggregate.kind {
-            AggregateKind::Rows => self.count += 1,
-            AggregateKind::Known => {
-                self.count += u64::from(aggregate.argument.cell(row) != Cell::Missing);
-            }
+    /// Returns whether the row contributed a value.
+    fn take(&mut self, aggregate: &Aggregate, row: &Row<'_>) -> bool {
+        let has_value = match aggregate.kind {
+            AggregateKind::Rows => true,
+            AggregateKind::Known => aggregate.argument.cell(row) != Cell::Missing,
             AggregateKind::Sum | AggregateKind::Average => {
-                if let Any::Number(number) = &aggregate.argument
-                    && let Some(number) = number.value(row)
-                {
-                    self.count += 1;
-                    self.sum += number;
-                }
+                let Any::Number(number) = &aggregate.argument else { return false };
+                let Some(number) = number.value(row) else { return false };
+                self.sum += number;
+                true
             }
             AggregateKind::Least | AggregateKind::Greatest => {
-                self.keep_extreme(aggregate.argument.cell(row), aggregate.kind);
+                let cell = aggregate.argument.cell(row);
+                let has_value = cell != Cell::Missing;
+                self.keep_extreme(cell, aggregate.kind);
+                has_value
             }
-        }
+        };
+        self.count += u64::from(has_value);
+        has_value
     }
 
     fn keep_extreme(&mut self, cell: Cell, kind: AggregateKind) {
@@ -278,6 +309,8 @@ const fn number(count: u64) -> f64 {
 pub(crate) struct ScanResult {
     pub(crate) scanned: u64,
     pub(crate) matched: u64,
+    /// The patients behind `matched`, which every answer states.
+    pub(crate) members: Members,
     kept: CollectedRows,
 }
 
@@ -300,22 +333,28 @@ impl ScanResult {
             None => CollectedRows::Rows(TopRows::new(plan.limit.min(limits.rows_max))),
             Some(_) => CollectedRows::Groups(Groups::new(limits.groups_max)),
         };
-        Self { scanned: 0, matched: 0, kept }
+        Self { scanned: 0, matched: 0, members: Members::new(), kept }
     }
 
     /// Looks at a row.
-    pub(crate) fn take(&mut self, plan: &QueryPlan, row: &Row<'_>) -> Result<(), QueryError> {
+    pub(crate) fn take(
+        &mut self,
+        plan: &QueryPlan,
+        row: &Row<'_>,
+        subject: &Subject<'_>,
+    ) -> Result<(), QueryError> {
         self.scanned += 1;
         if plan.filter.as_ref().is_some_and(|filter| filter.value(row) != Some(true)) {
             return Ok(());
         }
         self.matched += 1;
+        self.members.add(subject);
         match (&mut self.kept, &plan.grouping) {
             (CollectedRows::Rows(first), _) => {
-                first.take(plan, row);
+                first.take(plan, (row, row.key), || Vec::from_iter(subject.key()));
                 Ok(())
             }
-            (CollectedRows::Groups(groups), Some(grouping)) => groups.take(grouping, row),
+            (CollectedRows::Groups(groups), Some(grouping)) => groups.take(grouping, row, subject),
             (CollectedRows::Groups(_), None) => Ok(()),
         }
     }
@@ -323,6 +362,7 @@ impl ScanResult {
     pub(crate) fn merge(&mut self, other: Self, plan: &QueryPlan) -> Result<(), QueryError> {
         self.scanned += other.scanned;
         self.matched += other.matched;
+        self.members.merge(other.members);
         match (&mut self.kept, other.kept, &plan.grouping) {
             (CollectedRows::Rows(first), CollectedRows::Rows(other), _) => {
                 first.merge(other);

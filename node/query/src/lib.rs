@@ -14,6 +14,7 @@ mod error;
 mod facilities;
 mod functions;
 pub mod limits;
+mod members;
 mod names;
 mod plan;
 mod rank;

@@ -20,6 +20,10 @@ pub const ROWS_DEFAULT: usize = 1_000;
 pub const ROWS_MAX: usize = 10_000;
 /// Groups of one query.
 pub const GROUPS_MAX: usize = 100_000;
+/// A statistic over fewer patients discloses them. The lake has the same minimum.
+pub const PEOPLE_A_GROUP_MIN: usize = 5;
+/// Patients of devices whose consents one part of a scan reads at the same time.
+pub const PATIENTS_AT_ONCE_MAX: usize = 64;
 /// Facilities whose rows one query makes.
 pub const FACILITIES_MAX: usize = 1_000;
 /// Rows read before other tasks get their turn.

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use schema_types::ids::EntityKind;
-use schema_types::live::{Column, ColumnType};
+use schema_types::live::{Column, ColumnSlot, ColumnType, device_slot};
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, OrderByExpr};
 use sqlparser::ast::{OrderBySort, Value};
 
@@ -35,6 +35,8 @@ pub(crate) struct QueryPlan {
     pub(crate) outputs: Vec<OutputExpression>,
     pub(crate) orders: Vec<SortOrder>,
     pub(crate) limit: usize,
+    /// Whether the query may read the patients of devices. If not, they are withheld from it.
+    pub(crate) reads_wearers: bool,
     /// The text without literals.
     pub(crate) shown: String,
 }
@@ -163,7 +165,16 @@ fn plan(clauses: Clauses, text: &str) -> Result<QueryPlan, QueryError> {
     let limit = limit(clauses.limit.as_ref(), source)?;
     bounded(outputs.len(), OUTPUTS_MAX, "columns")?;
     let shown = text::without_literals(text);
-    Ok(QueryPlan { kind, filter, grouping, having, outputs, orders, limit, shown })
+    let reads_wearers =
+        kind == EntityKind::Device && (clauses.items.is_none() || mentions_wearer(text));
+    Ok(QueryPlan { kind, filter, grouping, having, outputs, orders, limit, reads_wearers, shown })
+}
+
+/// Whether any word of a query is a name of the column `patient` of devices.
+fn mentions_wearer(text: &str) -> bool {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let mut columns = words.filter_map(|word| names::column(EntityKind::Device, word));
+    columns.any(|column| matches!(column.place, ColumnSlot::Text(device_slot::PATIENT)))
 }
 
 fn bounded(count: usize, max: usize, what: &'static str) -> Result<(), QueryError> {

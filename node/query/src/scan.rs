@@ -2,14 +2,16 @@
 //! ends the parts at their next page.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actors_patient::Patient;
 use actors_runtime::live::{self, RowKeys};
 use actors_runtime::{Runtime, SubmitError, load};
 use actors_store::{KeyRange, RangeQuery, Snapshot};
+use bytes::Bytes;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
-use schema_types::live::patient_slot as slot;
+use schema_types::live::{device_slot, patient_slot as slot};
 use schema_types::time::Timestamp;
 use schema_wire::live::LiveRow;
 use tokio::task::JoinSet;
@@ -18,7 +20,8 @@ use crate::ask::QueryCaller;
 use crate::collect::ScanResult;
 use crate::error::QueryError;
 use crate::facilities;
-use crate::limits::{PAGE_ROWS, PARTS_MAX, PATIENCE_MS, QueryLimits};
+use crate::limits::{PAGE_ROWS, PARTS_MAX, PATIENCE_MS, PATIENTS_AT_ONCE_MAX, QueryLimits};
+use crate::members::Subject;
 use crate::plan::{Query, QueryPlan};
 use crate::reach::{FacilityCache, Reach};
 use crate::tree::{QueryTime, Row};
@@ -68,11 +71,15 @@ impl Scan {
         let mut pages = 0;
         while let Some(current) = query {
             let page = self.snapshot.range(current.clone()).await?;
+            let wearers = self.visible_wearers(&page.items).await?;
             for (key, value) in &page.items {
-                if self.is_own(&mut places, value)
+                if self.plan().kind == EntityKind::Device {
+                    let wearer = wearer(value).filter(|one| wearers.contains(*one));
+                    self.look(&mut found, (key, value), wearer)?;
+                } else if self.is_own(&mut places, value)
                     && let Some(row) = self.shown_row(key, value).await?
                 {
-                    self.look(&mut found, key, &row)?;
+                    self.look(&mut found, (key, &row), self.keys.key_bytes(key))?;
                 }
             }
             query = current.after(&page);
@@ -106,11 +113,7 @@ impl Scan {
         key: &[u8],
         value: &'a [u8],
     ) -> Result<Option<Cow<'a, [u8]>>, QueryError> {
-        let has_consent = self.plan().kind == EntityKind::Patient
-            && LiveRow::open(value).and_then(|row| row.count(slot::FLAGS)).unwrap_or(0)
-                & (1 << slot::flag::CONSENT)
-                != 0;
-        if !has_consent {
+        if !is_guarded(value) {
             return Ok(Some(Cow::Borrowed(value)));
         }
         let damaged = |_| SubmitError::Damaged { place: "key of a live row".to_owned() };
@@ -122,6 +125,40 @@ impl Scan {
         Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)).then(row))
     }
 
+    /// The patients of a page of devices whom the caller may see.
+    async fn visible_wearers(
+        &self,
+        rows: &[(Bytes, Bytes)],
+    ) -> Result<BTreeSet<Vec<u8>>, QueryError> {
+        let mut visible = BTreeSet::new();
+        if !self.plan().reads_wearers {
+            return Ok(visible);
+        }
+        for rows in rows.chunks(PATIENTS_AT_ONCE_MAX) {
+            let mut decisions = JoinSet::new();
+            for key in rows.iter().filter_map(|(_, row)| wearer(row)) {
+                decisions.spawn(self.clone().if_visible(key.to_vec()));
+            }
+            while let Some(decision) = decisions.join_next().await {
+                visible.extend(decision.map_err(|_| SubmitError::ShuttingDown)??);
+            }
+        }
+        Ok(visible)
+    }
+
+    /// Returns a patient's key if a query over all patients would show them.
+    async fn if_visible(self, key: Vec<u8>) -> Result<Option<Vec<u8>>, QueryError> {
+        let name = String::from_utf8_lossy(&key).into_owned();
+        let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, &name);
+        let row = self.snapshot.get(&live::row_key(&patient)).await?;
+        if row.is_some_and(|row| !is_guarded(&row)) {
+            return Ok(Some(key));
+        }
+        let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
+        let (runtime, asker) = &self.judge;
+        Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)).then_some(key))
+    }
+
     async fn facilities(self) -> Result<ScanResult, QueryError> {
         let mut found = ScanResult::new(self.plan(), self.limits);
         let (mut places, (runtime, asker)) = (FacilityCache::default(), &self.judge);
@@ -131,19 +168,39 @@ impl Scan {
                 continue;
             }
             let row = facilities::row(&*self.snapshot, &facility).await?;
-            self.look(&mut found, &live::row_key(&facility), &row)?;
+            self.look(&mut found, (&live::row_key(&facility), &row), None)?;
         }
         Ok(found)
     }
 
-    fn look(&self, found: &mut ScanResult, key: &[u8], value: &[u8]) -> Result<(), QueryError> {
+    /// `patient` is the key of the patient whom the row is about, if the caller may see one.
+    fn look(
+        &self,
+        found: &mut ScanResult,
+        (key, value): (&[u8], &[u8]),
+        patient: Option<&[u8]>,
+    ) -> Result<(), QueryError> {
         let Some(live) = LiveRow::open(value) else {
             let place = "live row".to_owned();
             return Err(SubmitError::Damaged { place }.into());
         };
-        let row = Row { live: Some(live), key, keys: &self.keys, cells: &[], moment: self.moment };
-        found.take(self.plan(), &row)
+        let hides_wearer = self.plan().kind == EntityKind::Device && patient.is_none();
+        let withheld_slot = hides_wearer.then_some(device_slot::PATIENT);
+        let (keys, moment) = (&self.keys, self.moment);
+        let row = Row { live: Some(live), key, keys, withheld_slot, cells: &[], moment };
+        found.take(self.plan(), &row, &Subject::new(patient))
     }
+}
+
+/// Whether the row of a patient says that the decision needs the record.
+fn is_guarded(row: &[u8]) -> bool {
+    let flags = LiveRow::open(row).and_then(|row| row.count(slot::FLAGS)).unwrap_or(0);
+    flags & (1 << slot::flag::CONSENT) != 0
+}
+
+/// The key of the patient in the row of a device.
+fn wearer(row: &[u8]) -> Option<&[u8]> {
+    LiveRow::open(row)?.text(device_slot::PATIENT)
 }
 
 /// How many pages are read before others get their turn. On a busy node a turn comes late: the

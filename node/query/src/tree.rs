@@ -29,6 +29,8 @@ pub(crate) struct Row<'a> {
     /// The key of the live row.
     pub(crate) key: &'a [u8],
     pub(crate) keys: &'a RowKeys,
+    /// A text of the live row that reads as missing.
+    pub(crate) withheld_slot: Option<u8>,
     /// The keys and aggregates of a group.
     pub(crate) cells: &'a [Cell],
     pub(crate) moment: QueryTime,
@@ -223,6 +225,7 @@ impl Text {
         match self {
             Self::Constant(text) => Some(text),
             Self::Key => row.keys.key_bytes(row.key),
+            Self::Slot(slot) if row.withheld_slot == Some(*slot) => None,
             Self::Slot(slot) => row.live?.text(*slot),
             Self::Cell(index) => match row.cells.get(*index)? {
                 Cell::Text(text) => Some(text),

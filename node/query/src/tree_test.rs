@@ -9,7 +9,14 @@ const KNOWN: [Option<bool>; 3] = [Some(true), Some(false), None];
 fn value(truth: &Truth) -> Option<bool> {
     let keys = RowKeys::new(&TenantId::new("t1"), EntityKind::Patient);
     let moment = QueryTime { seconds: 0, today: 0 };
-    truth.value(&Row { live: None, key: &[], keys: &keys, cells: &[Cell::Missing], moment })
+    truth.value(&Row {
+        live: None,
+        key: &[],
+        keys: &keys,
+        withheld_slot: None,
+        cells: &[Cell::Missing],
+        moment,
+    })
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use actors_device::Device;
-use actors_device::command::{BatchOrder, Command, Read, Recorded, Reply};
+use actors_device::command::{BatchOrder, Command, Recorded, Reply};
 use actors_runtime::Urgency;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -13,19 +13,20 @@ use schema_api::device::{
     self as api, Associated, Association, Interval, PastAssociation, SamplesTaken, Strip,
     StripCurve,
 };
+use schema_types::audit::AuditAction;
 use schema_types::clinical::Provenance;
 use schema_types::device::{DeviceState, SampleSummary};
 use schema_types::ids::{EntityId, MessageDigest, SourceId};
 use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 use serde_json::Value;
 
-use super::access::{WriteBody, check_purpose, command, posted, unexpected};
+use super::access::{Submitted, WriteBody, check_purpose, command, posted, unexpected};
 use super::lookup;
 use crate::arrivals::{self, Arrival};
 use crate::device_feed::{COLUMNS, DrawnPart, check_patients, curves, draw, observations};
-use crate::disclosure::{self, VisibleDevice};
+use crate::disclosure::{self, DeviceWrite, VisibleDevice, Writer};
 use crate::error::ApiError;
-use crate::fhir::read::accessed;
+use crate::fhir::read::check_purpose_and;
 use crate::fhir::refuse::{self, RequestTarget};
 use crate::http::answer::{ApiResult, finish, finish_write};
 use crate::http::app::App;
@@ -110,17 +111,8 @@ async fn strip(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Strip> {
     };
     let device = app.gateway.device(id);
     check_purpose(app, asked, device.clone(), "device-strip").await?;
-    let read = Command::Read(Read::State);
-    let reply = app.gateway.ask::<Device>(&asked.caller, device.clone(), read).await?;
-    let Reply::State(state) = reply else { return unexpected() };
-    let mut since = None;
-    if let Some((patient, begins_at)) = &state.association {
-        // The curve is the patient's, and nobody else's before it.
-        let patient = lookup::patient(app, asked, patient.key(), "device-strip").await?;
-        accessed(&app.gateway, &asked.caller, (patient, "device-strip")).await?;
-        since = Some(*begins_at);
-    }
-    let (svg, curves) = draw(&app.gateway.registry.waveforms.of(&device, since), seconds);
+    let curves = Box::pin(disclosure::strip((&app.gateway, &asked.caller), &device)).await?;
+    let (svg, curves) = draw(&curves.into_inner(), seconds);
     let at = |column: usize| i64::try_from(column).unwrap_or(0) * seconds * 1_000 / COLUMNS;
     let points = |part: DrawnPart| {
         part.into_iter().map(|(column, low, high)| (at(column), low, high)).collect()
@@ -135,6 +127,37 @@ async fn strip(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Strip> {
         parts: curve.parts.into_iter().map(points).collect(),
     });
     Ok(Strip { device: device.key().to_owned(), seconds, curves: curves.collect(), svg })
+}
+
+/// Checks the purpose and the right to write to a device, which sending systems cannot read.
+async fn check_write(
+    app: &App,
+    asked: &RequestHead,
+    device: &EntityId,
+    (action, operation): (AuditAction, &str),
+) -> Result<(), ApiError> {
+    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let is_allowed = gateway.is_allowed(caller, action, (device, operation));
+    check_purpose_and(is_allowed, gateway, caller, (device.clone(), operation)).await
+}
+
+/// Sends a command to a device, with the decision and the audit record for its patients.
+async fn write(
+    app: &App,
+    asked: &RequestHead,
+    posted: &WriteBody,
+    (device, wanted): (&EntityId, Command),
+) -> Result<Submitted<Reply>, ApiError> {
+    let who = (&app.gateway, &asked.caller);
+    let write = DeviceWrite::check(who, &posted.origin, (device, &wanted)).await?;
+    let answered = command::<Device>(&app.gateway, asked, posted, device.clone(), wanted).await?;
+    write.record(who, &posted.origin).await?;
+    Ok(answered)
+}
+
+/// Whether a response may name the patient of a device: nothing is decided for a sending system.
+fn names_patient(app: &App, asked: &RequestHead) -> bool {
+    Writer::of((&app.gateway, &asked.caller)) != Writer::SendingSystem
 }
 
 /// `POST /api/v1/devices/{id}/associate`.
@@ -172,19 +195,20 @@ async fn associate(
     let device = app.gateway.device(id);
     let wanted = if joins {
         let patient = posted.text("patient")?;
-        let patient = lookup::patient(app, asked, patient, "device-associate").await?;
+        check_write(app, asked, &device, (AuditAction::Update, "device-associate")).await?;
+        let patient = lookup::patient_of_write(app, asked, patient, "device-associate").await?;
         Command::Associate { patient, at }
     } else {
-        check_purpose(app, asked, device.clone(), "device-dissociate").await?;
+        check_write(app, asked, &device, (AuditAction::Update, "device-dissociate")).await?;
         Command::Dissociate { at }
     };
-    let gateway = &app.gateway;
-    let answered = command::<Device>(gateway, asked, &posted, device.clone(), wanted).await?;
+    let answered = write(app, asked, &posted, (&device, wanted)).await?;
     let (previous, current) = match answered.reply {
         Some(Reply::Associated { previous, current }) => (Some(previous), Some(current)),
         Some(_) => return unexpected(),
         None => (None, None),
     };
+    let previous = previous.filter(|_| names_patient(app, asked));
     let answer = Associated {
         device: device.key().to_owned(),
         previous: previous.map(|patient| patient.map(|patient| patient.key().to_owned())),
@@ -211,13 +235,13 @@ async fn set_interval(
 ) -> ApiResult<(Interval, bool)> {
     let posted = posted(app, asked, body).await?;
     let device = app.gateway.device(id);
-    check_purpose(app, asked, device.clone(), "device-interval").await?;
+    check_write(app, asked, &device, (AuditAction::Update, "device-interval")).await?;
     let seconds = posted.number("seconds").and_then(|seconds| i64::try_from(seconds).ok());
     let seconds = seconds.ok_or_else(|| ApiError::bad_request("seconds is a whole number"))?;
     let interval_micros = seconds.saturating_mul(MICROS_PER_SECOND);
     let answer = Interval { device: device.key().to_owned(), interval_seconds: seconds };
     let wanted = Command::SetInterval { interval_micros };
-    let answered = command::<Device>(&app.gateway, asked, &posted, device, wanted).await?;
+    let answered = write(app, asked, &posted, (&device, wanted)).await?;
     Ok((answer, answered.is_repeat))
 }
 
@@ -269,7 +293,7 @@ pub(crate) async fn samples(
     let mut posted = posted(app, asked, Body::from(raw)).await?;
     posted.urgency = Urgency::Bulk;
     let device = app.gateway.device(id);
-    check_purpose(app, asked, device.clone(), "device-samples").await?;
+    check_write(app, asked, &device, (AuditAction::Create, "device-samples")).await?;
     posted.origin.message = Some(MessageDigest::of(&posted.raw));
     app.gateway.registry.device_rates.admit(&app.gateway, &device)?;
     let summary = summary(app, &posted)?;
@@ -281,12 +305,14 @@ pub(crate) async fn samples(
     Box::pin(check_patients(&app.gateway, (&device, &summary), &named, &mut observations)).await?;
     let (gateway, curves) = (&app.gateway, curves(&observations));
     let wanted = Command::RecordSamples { summary, observations };
-    let answered = command::<Device>(gateway, asked, &posted, device.clone(), wanted).await?;
+    let answered = write(app, asked, &posted, (&device, wanted)).await?;
     gateway.registry.waveforms.note(&curves);
     match answered.reply {
         Some(Reply::Recorded(recorded)) => {
             let repeated = answered.is_repeat || recorded.order == BatchOrder::Repeated;
-            Ok((shown_recorded(&device, &recorded), repeated))
+            let mut taken = shown_recorded(&device, &recorded);
+            taken.patient = taken.patient.filter(|_| names_patient(app, asked));
+            Ok((taken, repeated))
         }
         Some(_) => unexpected(),
         None => Ok((SamplesTaken { device: device.key().to_owned(), ..Default::default() }, true)),

@@ -125,7 +125,7 @@ pub(crate) async fn post_refuse(
 async fn refuse(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<(ToldApart, bool)> {
     let posted = posted(app, asked, body).await?;
     let patient = lookup::patient(app, asked, posted.text("patient")?, "tell-apart").await?;
-    let other = lookup::patient(app, asked, posted.text("other")?, "tell-apart").await?;
+    let other = lookup::visible_patient(app, asked, posted.text("other")?, "tell-apart").await?;
     let (one, two) = (patient.key().to_owned(), other.key().to_owned());
     let answer = ToldApart { patient: one, other: two, refused: true };
     let wanted = Command::TellApart { other: other.clone() };

@@ -147,7 +147,7 @@ mod tests {
         samples[2_500] = Some(2.0);
         samples[3_000..3_500].fill(None);
         let begins_at = Timestamp::from_unix_seconds(100);
-        let stretch = Stretch { begins_at, period_micros: 2_000, samples };
+        let stretch = Stretch { begins_at, period_micros: 2_000, patient: None, samples };
         let curve = Curve {
             code: "131329".to_owned(),
             display: "Lead <I>".to_owned(),
@@ -167,7 +167,12 @@ mod tests {
     #[test]
     fn few_samples_a_second_are_still_a_line() {
         let begins_at = Timestamp::from_unix_seconds(100);
-        let stretch = Stretch { begins_at, period_micros: 500_000, samples: vec![Some(1.0); 20] };
+        let stretch = Stretch {
+            begins_at,
+            period_micros: 500_000,
+            patient: None,
+            samples: vec![Some(1.0); 20],
+        };
         let curve = Curve { stretches: [stretch].into(), ..Curve::default() };
         assert_eq!(draw(&[curve], 10).1[0].parts.len(), 1);
     }

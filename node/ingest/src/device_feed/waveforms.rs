@@ -21,6 +21,8 @@ const SAMPLES_MAX: usize = 15_000;
 pub(crate) struct Stretch {
     pub(crate) begins_at: Timestamp,
     pub(crate) period_micros: i64,
+    /// The patient whom the message named.
+    pub(crate) patient: Option<EntityId>,
     /// `None`: nothing was measured.
     pub(crate) samples: Vec<Option<f32>>,
 }
@@ -124,7 +126,8 @@ fn stretch(observation: &Observation) -> Option<(String, Stretch)> {
     let left_out = i64::try_from(left_out).unwrap_or_default();
     let begins_at = begins_at.plus_micros(period_micros.saturating_mul(left_out));
     let is_short = period_micros <= 10 * MICROS_PER_SECOND;
-    let stretch = Stretch { begins_at, period_micros, samples };
+    let patient = observation.details.named_patient.clone();
+    let stretch = Stretch { begins_at, period_micros, patient, samples };
     (is_short && !stretch.samples.is_empty()).then(|| (origin.unit.clone(), stretch))
 }
 
@@ -134,7 +137,7 @@ mod tests {
 
     fn stretch(second: i64, count: usize) -> Stretch {
         let begins_at = Timestamp::from_unix_seconds(second);
-        Stretch { begins_at, period_micros: 2_000, samples: vec![Some(1.0); count] }
+        Stretch { begins_at, period_micros: 2_000, patient: None, samples: vec![Some(1.0); count] }
     }
 
     #[test]

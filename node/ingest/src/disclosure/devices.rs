@@ -1,20 +1,29 @@
 //! The state of a device names the patients who wear or wore it, so reading it discloses them.
+//! Its curves are their data too.
 
 use std::collections::BTreeSet;
 
-use actors_device::Device;
+use actors_core::{AuditNote, Rejection};
 use actors_device::command::{Command, Read, Reply};
+use actors_device::state::measured_at;
+use actors_device::{Device, clock};
 use actors_patient::Patient;
+use actors_patient::state::is_known;
 use actors_runtime::SubmitError;
+use schema_types::audit::{AuditAction, AuditOutcome};
+use schema_types::clinical::ResourceKey;
 use schema_types::device::DeviceState;
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 
 use super::{Disclosed, Disclosure, QueryAccess};
+use crate::device_feed::{Curve, Stretch};
 use crate::fhir::renewed_snapshot::RenewedSnapshot;
 use crate::gateway::{Caller, Gateway};
 
 const OPERATION: &str = "device-state";
+const STRIP: &str = "device-strip";
 
 /// A device without the associations of patients whom the caller may not see.
 #[derive(Debug)]
@@ -34,12 +43,7 @@ pub async fn device(
     source: &'static str,
     device: &EntityId,
 ) -> Result<Disclosed<VisibleDevice>, SubmitError> {
-    let read = Command::Read(Read::State);
-    let (Reply::State(mut state), _) =
-        gateway.ask_via::<Device>((caller, source), device.clone(), read).await?
-    else {
-        return Err(SubmitError::OutcomeUnknown);
-    };
+    let mut state = ask((gateway, caller), source, device).await?;
     let current = state.association.iter().map(|(patient, _)| patient);
     let past = state.past_associations.iter().map(|(patient, ..)| patient);
     let patients: BTreeSet<EntityId> = current.chain(past).cloned().collect();
@@ -48,7 +52,10 @@ pub async fn device(
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     for patient in &patients {
         let record = Box::pin(gateway.runtime.known_state::<Patient>(&snapshot, patient)).await?;
-        if let Some(permit) = access.check(patient, &record.state) {
+        // An erased patient is no longer named.
+        if let Some(permit) =
+            access.check(patient, &record.state).filter(|_| is_known(&record.state))
+        {
             disclosure.add(&permit);
         }
     }
@@ -61,4 +68,67 @@ pub async fn device(
         return Ok(Disclosed(visible));
     }
     disclosure.release(visible).await
+}
+
+/// Reads the newest curves of a device: since its present association began, or else those whose
+/// patients the caller may see.
+///
+/// # Errors
+/// [`SubmitError`] when the device or its present patient refuses, or the store fails.
+pub(crate) async fn strip(
+    (gateway, caller): (&Gateway, &Caller),
+    device: &EntityId,
+) -> Result<Disclosed<Vec<Curve>>, SubmitError> {
+    let state = ask((gateway, caller), "api", device).await?;
+    let (current, since) = state.association.clone().unzip();
+    let mut curves = gateway.registry.waveforms.of(device, since);
+    let stretches = curves.iter().flat_map(|curve| &curve.stretches);
+    let measured = stretches.flat_map(|stretch| patients_of(&state, stretch));
+    let patients: BTreeSet<EntityId> = measured.chain(&current).cloned().collect();
+    let mut disclosure = Disclosure::new(gateway, caller, (device.clone(), STRIP));
+    let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
+    let findings = ResourceKey { resource_type: "Observation".to_owned(), id: String::new() };
+    for patient in patients {
+        let permit = Box::pin(disclosure.check(&snapshot, &patient)).await?;
+        match permit.filter(|permit| !permit.withheld().hides(&findings)) {
+            Some(permit) => disclosure.add(&permit),
+            None if current.as_ref() == Some(&patient) => {
+                let (action, code) = (AuditAction::Read, ErrorCode::AccessDenied);
+                let what = (action, STRIP, AuditOutcome::Denied(code));
+                let draft = gateway.draft(caller, &disclosure.origin(), patient, what);
+                gateway.record_look(caller, draft).await?;
+                let reason = "no policy allows this for the patient of the device";
+                return Err(Rejection::denied(code, reason, AuditNote::new(action, STRIP)).into());
+            }
+            None => {}
+        }
+    }
+    let is_shown = |patient: &EntityId| disclosure.patients.contains(patient);
+    for curve in &mut curves {
+        curve.stretches.retain(|stretch| patients_of(&state, stretch).all(is_shown));
+    }
+    if disclosure.patients.is_empty() {
+        return Ok(Disclosed(curves));
+    }
+    disclosure.release_to_trail(curves).await
+}
+
+/// The patients that a part of a curve may be from. Its time may be on either clock.
+fn patients_of<'a>(
+    state: &'a DeviceState,
+    stretch: &'a Stretch,
+) -> impl Iterator<Item = &'a EntityId> {
+    let times = [stretch.begins_at, clock::corrected(stretch.begins_at, state.clock_offset_micros)];
+    times.into_iter().filter_map(|at| measured_at(state, at)).chain(&stretch.patient)
+}
+
+async fn ask(
+    (gateway, caller): (&Gateway, &Caller),
+    source: &'static str,
+    device: &EntityId,
+) -> Result<Box<DeviceState>, SubmitError> {
+    let read = Command::Read(Read::State);
+    let (reply, _) = gateway.ask_via::<Device>((caller, source), device.clone(), read).await?;
+    let Reply::State(state) = reply else { return Err(SubmitError::OutcomeUnknown) };
+    Ok(state)
 }

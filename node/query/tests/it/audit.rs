@@ -7,7 +7,7 @@ use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 
-use crate::world::{Person, World, asker, patient, tenant};
+use crate::world::{Person, World, asker, decimal, patient, tenant};
 
 async fn last_record(world: &World) -> schema_types::audit::AuditDraft {
     let snapshot = world.runtime.snapshot().await.unwrap();
@@ -40,13 +40,32 @@ async fn an_answer_has_one_record_with_whom_it_showed() {
 }
 
 #[tokio::test]
-async fn groups_show_nobody() {
-    let world = World::with(&people()).await;
-    let before = world.audit_records().await;
-    world.ask("select unit, count(*) from patients group by unit").await.unwrap();
-    assert_eq!(world.audit_records().await, before + 1);
-    let snapshot = world.runtime.snapshot().await.unwrap();
-    assert!(trail::of_entity(&*snapshot, &patient("a"), 10).await.unwrap().is_empty());
+async fn statistics_disclose_their_patients_only_if_these_are_few() {
+    let keys = ["a", "b", "c", "d", "e", "f", "g"];
+    let people = keys.map(|key| {
+        let unit = Some(if key < "f" { "W1" } else { "W2" });
+        let lactate = decimal("2.5").filter(|_| key == "a");
+        (key, Person { unit, lactate, ..Person::default() })
+    });
+    for (text, expected) in [
+        ("select count(*) from patients", ""),
+        ("select unit, count(*) from patients group by unit", "fg"),
+        ("select unit from patients group by unit having count(*) > 4", ""),
+        ("select max(observations_total) from patients where key = 'b'", "b"),
+        ("select count(*) from patients where key < 'e'", "abcd"),
+        ("select count(*) from patients where key = 'b' having count(*) > 4", "b"),
+        ("select max(lactate) from patients", "a"),
+    ] {
+        let world = World::with(&people).await;
+        let before = world.audit_records().await;
+        world.ask(text).await.unwrap();
+        assert_eq!(world.audit_records().await, before + 1, "{text}");
+        let snapshot = world.runtime.snapshot().await.unwrap();
+        for key in keys {
+            let seen = trail::of_entity(&*snapshot, &patient(key), 10).await.unwrap();
+            assert_eq!(seen.len(), usize::from(expected.contains(key)), "{text}: {key}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use actors_patient::Patient;
-use actors_patient::command::{Command, Read, Reply};
+use actors_patient::command::{Command, Read};
+use actors_patient::{Patient, Withheld};
 use actors_runtime::load;
 use capnp::capability::Promise;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -158,7 +158,7 @@ impl AlertSource {
     }
 
     /// The items of a record that the filter lets through. The look at the patient is audited
-    /// there (AUD-1); for those who are not wanted nobody looks, and nothing leaves.
+    /// there (AUD-1); nothing is sent of a patient who refuses, or of a withheld alert.
     async fn items_of(&self, found: &AlertRecord) -> Result<Vec<AlertItem>, Failure> {
         if let Some(wanted) = &self.filter.patient
             && wanted.patient(&self.service, (&self.caller, AuditAction::Read)).await?
@@ -169,20 +169,27 @@ impl AlertSource {
         if self.filter.is_placed() && !self.is_placed(&found.patient).await? {
             return Ok(Vec::new());
         }
-        let read = Command::Read(Read::State);
-        let asked = self.service.ask::<Patient>(&self.caller, found.patient.clone(), read).await;
-        let state = match asked {
-            Ok(Reply::State(state)) => Some(state),
-            Ok(_) => return Err(Failure::unexpected()),
-            Err(failure) if failure.code == ErrorCode::PatientUnknown => None,
+        let read = Command::Read(Read::OpenAlerts);
+        match self.service.ask::<Patient>(&self.caller, found.patient.clone(), read).await {
+            Ok(_) => {}
+            Err(failure) if failure.code == ErrorCode::PatientUnknown => return Ok(Vec::new()),
             Err(failure) => return Err(failure),
+        }
+        let runtime = &self.service.gateway.runtime;
+        let snapshot = runtime.snapshot().await?;
+        let known = Box::pin(runtime.known_state::<Patient>(&*snapshot, &found.patient)).await?;
+        let record = (&found.patient, &known.state);
+        let labels = runtime.withheld_labels::<Patient>(self.caller.asking(), record);
+        let withheld = Withheld::of(&known.state, &labels);
+        let reduced = (!withheld.is_empty()).then(|| withheld.without(&known.state));
+        let item = |change: &LoggedAlertChange| {
+            let alert = alert_of(reduced.as_ref().unwrap_or(&known.state), &change.condition);
+            // Where something is withheld, an alert that is not in the record may be part of it.
+            let is_shown = alert.is_some() || reduced.is_none();
+            let (patient, change) = (found.patient.clone(), change.clone());
+            is_shown.then_some(AlertItem { patient, change, alert })
         };
-        let item = |change: &LoggedAlertChange| AlertItem {
-            patient: found.patient.clone(),
-            change: change.clone(),
-            alert: state.as_ref().and_then(|state| alert_of(state, &change.condition)),
-        };
-        Ok(found.changes.iter().map(item).collect())
+        Ok(found.changes.iter().filter_map(item).collect())
     }
 
     async fn is_placed(&self, patient: &EntityId) -> Result<bool, Failure> {

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use actors_core::resource::{ResourceFacts, WriteMode};
+use actors_patient::Patient;
+use actors_patient::command::{Command, ResourceWrite};
 use node_auth::directory::{CertificateHolder, Rights};
 use node_auth::security::{IDLE_SECONDS_MAX, Site};
 use node_auth::{
@@ -10,10 +13,13 @@ use node_auth::{
 use node_client::tls::tls_config;
 use node_client::{Client, ClientConfig, ClientError, Credentials, RetryPolicy, TokenSource};
 use node_env::fake::SeededRng;
+use node_ingest::gateway::Caller;
+use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::TenantId;
+use schema_types::ids::{PrincipalId, TenantId};
+use schema_types::privacy::{ConsentDecision, Provision};
 
-use super::world::{Guard, NOW, Node, SECOND, World, heart_rate};
+use super::world::{Guard, NOW, Node, SECOND, World, heart_rate, potassium};
 
 const VALID: ValidDays = ValidDays { from: (2020, 1, 1), until: (2099, 1, 1) };
 const NAME: &str = "icu.test";
@@ -95,5 +101,50 @@ async fn strangers_names_without_proof_and_plain_text_get_nothing() {
     assert!(matches!(stranger.err(), Some(ClientError::Disconnected { .. })));
     let plain = Client::connect(ClientConfig { retry: RetryPolicy::NEVER, ..node.config() }).await;
     assert!(matches!(plain.err(), Some(ClientError::Disconnected { .. })));
+    node.stop().await;
+}
+
+/// Stores a refusal of everybody, or for a Patient the label `V`.
+async fn restrict(node: &Node, patient: &str, resource_type: &str) {
+    let key = ResourceKey { resource_type: resource_type.to_owned(), id: patient.to_owned() };
+    let body = format!(r#"{{"resourceType":"{resource_type}","id":"{patient}"}}"#).into_bytes();
+    let mut write = ResourceWrite::new(key, WriteMode::Update, body, ResourceFacts::default());
+    if resource_type == "Patient" {
+        write.marks.labels = vec!["V".to_owned()];
+    } else {
+        let refusal = Provision { stance: ConsentDecision::Deny, ..Provision::default() };
+        write.marks.consent = Some(refusal);
+    }
+    let (operation, writes) = ("fhir-update".to_owned(), vec![write]);
+    let caller = Caller::new(PrincipalId::new("node"), "TREAT", actors_core::Authority::Internal);
+    let (gateway, command) = (&node.gateway, Command::StoreResources { operation, writes });
+    gateway.ask::<Patient>(&caller, gateway.patient(patient), command).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_alert_stream_leaves_out_what_the_subscriber_may_not_see() {
+    let (world, authority) = guarded();
+    let tokens = Tokens(Arc::clone(&world.guard.as_ref().unwrap().security));
+    let node = world.start().await;
+    let client = connect(&node, &authority, Credentials::Bearer(Arc::new(tokens))).await.unwrap();
+    let mut stream = client.subscribe_alerts(None).await.unwrap();
+    client.observe("first", potassium(70, 1)).await.unwrap();
+    stream.next().await.unwrap().unwrap();
+    let position = stream.position().cloned();
+    drop(stream);
+    client.observe("refuser", potassium(70, 1)).await.unwrap();
+    restrict(&node, "refuser", "Consent").await;
+    for patient in ["vip", "critical-vip"] {
+        assert!(!client.observe(patient, heart_rate(135, 1)).await.unwrap().alerts.is_empty());
+    }
+    client.observe("critical-vip", potassium(70, 1)).await.unwrap();
+    for patient in ["vip", "critical-vip"] {
+        restrict(&node, patient, "Patient").await;
+    }
+    let mut stream = client.subscribe_alerts(position).await.unwrap();
+    let critical = stream.next().await.unwrap().unwrap();
+    assert!(critical.patient == "critical-vip" && critical.condition.contains("potassium"));
+    client.observe("last", potassium(70, 1)).await.unwrap();
+    assert_eq!(stream.next().await.unwrap().unwrap().patient, "last");
     node.stop().await;
 }

@@ -57,7 +57,7 @@ async fn unguarded(
     for (owner, one) in found {
         let key = &one.meta.key;
         let is_visible = !guard::applies(&owner, &key.resource_type) || {
-            let body = stored::json(&one).unwrap_or_default();
+            let body = guard::body(&owner, &one)?;
             guard::visible(who, (&owner, key), body).await?.is_some()
         };
         if !is_visible && !has_content {

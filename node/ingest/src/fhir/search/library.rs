@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use actors_core::access::Facts;
 use actors_core::purpose::Needless;
 use actors_patient::state::has_person;
 use actors_patient::{Patient, Withheld};
@@ -170,7 +171,8 @@ impl<'a> Library<'a> {
                 Some(who) if !who.withheld.hides(&key) => Some(who),
                 Some(_) | None => return Ok(None),
             },
-            EntityKind::Device | EntityKind::Facility => None,
+            EntityKind::Device | EntityKind::Facility if self.is_open(owner, resource_type) => None,
+            EntityKind::Device | EntityKind::Facility => return Ok(None),
         };
         let stored = query::resource(&self.snapshot, owner, resource_type, id, None).await?;
         if let Some(stored) = stored {
@@ -204,6 +206,17 @@ impl<'a> Library<'a> {
         let (resource, version, updated_at) = (shown.resource, shown.version, shown.updated_at);
         let owner = owner.clone();
         Ok(Some(FoundMatch { resource, indexed, owner, version, updated_at, dated: None }))
+    }
+
+    /// Whether a device or facility will show its resources of a type: a count must not include
+    /// what the entries leave out. Their facts do not depend on their state.
+    fn is_open(&self, owner: &EntityId, resource_type: &str) -> bool {
+        let Searcher { gateway, caller, .. } = self.searcher;
+        let is_facility = owner.kind() == EntityKind::Facility;
+        let facilities = Vec::from_iter(is_facility.then(|| owner.key().to_owned()));
+        let judged = (owner, Facts { facilities, ..Facts::default() });
+        let operation = format!("fhir-search {resource_type}");
+        gateway.runtime.may_read_by_facts(caller.asking(), judged, &operation)
     }
 
     /// A person's record, if who asks may know of it. To be found by a name is to have it told.
