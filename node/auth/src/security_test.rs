@@ -219,7 +219,7 @@ fn tokens_of_a_provider_are_judged_by_its_keys_and_names() {
     assert_eq!(identity.grant.facilities, ["H1", "H2"]);
     assert_eq!((identity.grant.tenant.as_str(), &identity.grant.scopes), ("partner", &None));
     let mut bound = site.claims();
-    bound["scope"] = json!("openid patient/Observation.rs user/Patient.r?name=x");
+    bound["scope"] = json!("openid patient/Observation.rs user/Patient.r?colour=x");
     bound["patient"] = json!("p1");
     let identity = site.security.of_token(&site.signed(&bound)).unwrap();
     assert_eq!(identity.grant.scopes, Some(vec!["patient/Observation.rs".to_owned()]));
