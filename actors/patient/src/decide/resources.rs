@@ -43,13 +43,18 @@ pub(super) fn decide_store_resources(
     }
     let mut batch = Batch::default();
     let mut stored = plan.stored.into_iter();
-    for (version, meaning) in plan.versions.iter().zip(meanings) {
+    for (version, mut meaning) in plan.versions.iter().zip(meanings) {
         if version.outcome == WriteOutcome::Unchanged {
             renew_marks(draft, &version.key, meaning.marks);
             continue;
         }
         if let Some(meta) = stored.next() {
             draft.emit(Event::ResourceStored { meta });
+        }
+        if version.outcome == WriteOutcome::Deleted {
+            // Earlier versions stay readable, so their labels stay.
+            let labels = draft.marks(&version.key).map(|known| known.labels.clone());
+            meaning.marks.labels = labels.unwrap_or_default();
         }
         mark(draft, &version.key, &meaning.marks);
         monitoring::state_plan(draft, &version.key, &meaning.plan)?;

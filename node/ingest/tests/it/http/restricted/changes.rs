@@ -82,3 +82,13 @@ async fn a_user_cannot_change_or_delete_what_is_withheld() {
     site.tokens[0] = format!("Bearer {}", opened.at("/access_token").as_str().unwrap());
     site.send("dana", "DELETE", "/fhir/Condition/k2", None).await.expect(204);
 }
+
+#[tokio::test]
+async fn the_versions_of_a_deleted_resource_keep_its_label() {
+    let node = node_with_pulse(AT).await;
+    node.put("/fhir/Condition/k1", &labelled(condition("k1", "p1"), "R")).await.expect(201);
+    let site = Site::secure(node).await;
+    site.send("lena", "DELETE", "/fhir/Condition/k1", None).await.expect(204);
+    site.get("dana", "/fhir/Condition/k1/_history/1").await.expect(404);
+    site.get("lena", "/fhir/Condition/k1/_history/1").await.expect(200);
+}
