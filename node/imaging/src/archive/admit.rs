@@ -1,6 +1,7 @@
 //! Decides whether a received instance may be stored, and under which patient (ID-1). The first
 //! instance of a study creates its ImagingStudy, and the Patient if there is none.
 
+use actors_patient::Patient;
 use actors_store::Mutation;
 use bytes::Bytes;
 use chrono::{Datelike as _, Days, NaiveDate};
@@ -19,7 +20,7 @@ use schema_types::ids::EntityId;
 
 use super::Archive;
 use super::filing::FiledStudy;
-use super::put::Arriving;
+use super::put::{Arriving, OPERATION};
 use crate::index::{self, InstanceRow, Reason, Rejection, StudyRecord};
 use crate::limits::STUDY_INSTANCES_MAX;
 
@@ -58,7 +59,7 @@ impl Archive {
             Box::pin(self.check_not_barred(arriving, barring)).await?;
         }
         let study = match self.study(&*snapshot, &at.study).await? {
-            Some(study) => study,
+            Some(study) => Box::pin(self.check_writer(caller, study)).await?,
             None => Box::pin(self.create_study(caller, arriving)).await?,
         };
         if study.is_retracted {
@@ -75,6 +76,23 @@ impl Archive {
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
         Ok(Admission { study, existing, reinstates })
+    }
+
+    /// Refuses a caller who may not add to the record that has the study.
+    async fn check_writer(
+        &self,
+        caller: &Caller,
+        study: FiledStudy,
+    ) -> Result<FiledStudy, ApiError> {
+        let (runtime, patient) = (&self.gateway.runtime, &study.patient);
+        let record = runtime.known_state::<Patient>(&*runtime.snapshot().await?, patient).await?;
+        let what = (AuditAction::Create, OPERATION);
+        if runtime.may_change::<Patient>(caller.asking(), (patient, &record.state), what) {
+            return Ok(study);
+        }
+        let code = ErrorCode::AccessDenied;
+        self.audit(caller, patient.clone(), (what.0, what.1, AuditOutcome::Denied(code))).await?;
+        Err(ApiError::new(code, "no policy allows this"))
     }
 
     /// Rejects an instance that another study of the same patient has rejected as misfiled. IOCM

@@ -25,7 +25,7 @@ use crate::index::{
 use crate::limits::{FILE_META_BYTES, INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectKey};
 
-const OPERATION: &str = "dicom-store";
+pub(super) const OPERATION: &str = "dicom-store";
 /// Attributes that tell one acquisition from another.
 const ACQUISITION: [Tag; 12] = [
     tags::SOP_CLASS_UID,
