@@ -93,8 +93,9 @@ const OWNED: [(&str, &[&str]); 16] = [
     ("ractor", &["actors-runtime", "node-rpc"]),
     ("ractor_cluster", &["node-rpc"]),
     ("openraft", &["consensus-raft"]),
-    ("capnp", &["schema-wire", "node-client", "node-rpc"]),
-    ("capnp-rpc", &["node-client", "node-rpc"]),
+    // The access matrix in the tests of `node-medulla` calls every RPC method.
+    ("capnp", &["schema-wire", "node-client", "node-rpc", "node-medulla"]),
+    ("capnp-rpc", &["node-client", "node-rpc", "node-medulla"]),
     ("capnp-futures", &["node-client", "node-rpc"]),
     ("capnpc", &["deploy-xtask"]),
     ("foundationdb", &["node-store-fdb"]),

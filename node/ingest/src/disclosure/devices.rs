@@ -89,7 +89,9 @@ pub(crate) async fn strip(
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let findings = ResourceKey { resource_type: "Observation".to_owned(), id: String::new() };
     for patient in patients {
-        let permit = Box::pin(disclosure.check(&snapshot, &patient)).await?;
+        let record = Box::pin(gateway.runtime.known_state::<Patient>(&snapshot, &patient)).await?;
+        let is_erased = !is_known(&record.state) && current.as_ref() != Some(&patient);
+        let permit = disclosure.check_state(&patient, &record.state).filter(|_| !is_erased);
         match permit.filter(|permit| !permit.withheld().hides(&findings)) {
             Some(permit) => disclosure.add(&permit),
             None if current.as_ref() == Some(&patient) => {

@@ -10,11 +10,11 @@ use node_lake::files::Files;
 use node_lake::read;
 use node_lake::rows::Day;
 use node_lake::shape::Shape;
-use node_lake::tables::{self, FINDINGS, PEOPLE, POPULATION, RAW};
+use node_lake::tables::{self, FINDINGS, PEOPLE, POPULATION, PRIVACY, RAW};
 
 use super::scan::hits_in;
 
-const ABOUT_PEOPLE: [&str; 3] = [PEOPLE, POPULATION, FINDINGS];
+const ABOUT_PEOPLE: [&str; 4] = [PEOPLE, POPULATION, FINDINGS, PRIVACY];
 
 /// Every text of a column.
 fn texts(lake: &Path, shape: &Shape, column: &str) -> Vec<String> {
