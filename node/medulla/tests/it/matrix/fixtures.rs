@@ -19,7 +19,7 @@ use super::session::finish_job;
 const RECORD: &str = include_str!("record.json");
 pub(super) const PID: &str = "PID|1||<mrn>^^^&urn:example:mrn&URI^MR||<name>^Ines||19610504|F";
 const WAVEFORM: &str = r#"{"device_time": "<now>", "stored_and_forwarded": true, "observations": [{
-    "resourceType": "Observation", "status": "final", "effectiveDateTime": "<now>",
+    "resourceType": "Observation", "status": "final", "effectiveDateTime": "<recently>",
     "code": {"coding": [{"system": "urn:example:leads", "code": "1", "display": "<finding>"}]},
     "valueSampledData": {"origin": {"value": 0}, "period": 4, "dimensions": 1, "data": "0 1 0"}
 }]}"#;
@@ -48,6 +48,7 @@ impl Fixtures {
         let iso = |seconds| ago(seconds).to_rfc3339_opts(SecondsFormat::Secs, true);
         let common = Variables::from([
             ("now", iso(0)),
+            ("recently", iso(5)),
             ("earlier", iso(7_200)),
             ("clock", ago(600).format("%Y%m%d%H%M%S+0000").to_string()),
             ("year", ago(7_200).format("%Y").to_string()),

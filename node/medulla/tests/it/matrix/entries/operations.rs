@@ -1,7 +1,7 @@
 //! Entries for administration and authentication. They come last, because they end the sessions.
 
 use super::console::form;
-use crate::matrix::entry::{Entry, get, post};
+use crate::matrix::entry::{Entry, Source, get, post};
 use crate::matrix::fixtures::{AUTHORIZATION, PID, hl7};
 
 pub(super) fn entries() -> Vec<Entry> {
@@ -27,7 +27,10 @@ fn sources() -> Vec<Entry> {
         get("/api/v1/sources"),
         with("LAB%7CNORTH", get("/api/v1/sources/{source}")),
         with("unused", post("/api/v1/sources/{source}", "{'silent_after_minutes':60}")).writes(),
-        post("/api/v1/sources/try", &message).header("content-type: text/plain"),
+        // The operator learns the key of the message's patient (decision 020).
+        post("/api/v1/sources/try", &message)
+            .header("content-type: text/plain")
+            .reads(Source::Quarantine),
         post("/api/v1/authorities", "{'name':'ONE','same_as':'TWO'}").writes(),
         get("/api/v1/receivers"),
         receiver("/api/v1/receivers/{receiver}/{message}/send"),
