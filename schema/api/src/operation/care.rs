@@ -84,7 +84,7 @@ pub(super) const PATIENTS: &[Operation] = &[
     get::<Bundle>(
         "/api/v1/patients/{id}/copy",
         "copyRecord",
-        "Returns the patient's own copy: all their data, and who had access to them.",
+        "Returns a copy of all of a patient's data; for the purpose PATRQT, with its audit trail.",
         &[],
     ),
     get::<QuarantineList>(
