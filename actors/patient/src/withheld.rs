@@ -316,10 +316,12 @@ impl Withheld {
         let joined = clean.links.values().flat_map(|link| link.plans.values()).cloned();
         let plans: Vec<KeptPlan> = plans.into_values().chain(joined).collect();
         let is_shown = |alert: &Alert| {
+            let has_shown_trigger =
+                alert.observation.as_ref().is_none_or(|id| !self.hides_observation(id));
             let is_of_shown = match &alert.condition {
-                AlertCondition::Score(model) => scores.contains_key(model),
+                AlertCondition::Score(model) => scores.contains_key(model) && has_shown_trigger,
                 AlertCondition::CriticalValue(_) | AlertCondition::FlaggedResult(_) => {
-                    alert.observation.as_ref().is_none_or(|id| !self.hides_observation(id))
+                    has_shown_trigger
                 }
                 AlertCondition::DeviceSilent(_) => true,
                 AlertCondition::OverdueResult(label) => {
@@ -328,8 +330,7 @@ impl Withheld {
                 }
                 AlertCondition::PersonalLimit(measure) => {
                     let mut limits = plans.iter().flat_map(|kept| &kept.plan.limits);
-                    limits.any(|limit| limit.measure == *measure)
-                        && alert.observation.as_ref().is_none_or(|id| !self.hides_observation(id))
+                    limits.any(|limit| limit.measure == *measure) && has_shown_trigger
                 }
             };
             self.shows_alert(alert, is_of_shown)

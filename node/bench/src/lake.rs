@@ -70,7 +70,7 @@ pub async fn run(
     progress("lake: asking");
     report.set("questions", ask(world, folder.path(), &written.paths).await?);
     progress("lake: taking messages in, with a lake and without");
-    take_in(world, plan, &mut report).await?;
+    Box::pin(take_in(world, plan, &mut report)).await?;
     Ok(report)
 }
 

@@ -32,6 +32,7 @@ pub(crate) mod identified;
 mod importing;
 pub(crate) mod index;
 mod jobs;
+mod kept_labels;
 mod last_observations;
 pub(crate) mod later;
 pub(crate) mod linked;

@@ -128,13 +128,15 @@ impl Engine {
         columns.truncate(width);
         let rows_max = question.rows_max.min(ROWS_MAX);
         let collected = collect(plan, &state, (width, rows_max), &patients).await;
-        let (rows, is_cut) = collected.map_err(|error| match WarehouseError::from(error) {
+        let (rows, is_cut) = collected.map_err(|error| {
+            let error = WarehouseError::from(error);
             // The message can quote a value, which would be disclosed without an audit record.
-            WarehouseError::Failed(reason) if is_confidential => {
+            if is_confidential && let WarehouseError::Failed(reason) = &error {
                 let kind = FAILURES.iter().find(|(words, _)| reason.contains(words));
-                WarehouseError::Failed(kind.map_or(UNSUITABLE, |(_, kind)| kind).to_owned())
+                let kind = kind.map_or(UNSUITABLE, |(_, kind)| kind);
+                return WarehouseError::Failed(kind.to_owned());
             }
-            other => other,
+            error
         })?;
         Ok(Answer {
             id: question.id,

@@ -3,9 +3,11 @@
 
 use actors_device::{Command, Device};
 use actors_runtime::{Attachments, SubmitError};
-use schema_fhir::{FhirFacts, Resource, extract};
+use schema_fhir::extract::security_labels;
+use schema_fhir::{FhirError, FhirFacts, Resource, extract};
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
 use schema_types::device::SampleSummary;
+use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, ObservationId};
 use serde_json::Value;
 
@@ -15,9 +17,21 @@ use crate::device_feed::is_associated;
 use crate::gateway::Origin;
 
 /// The values of a resource that is stored at `owner`, if they are a device's.
-pub(super) fn follow_up(owner: &EntityId, resource: &Value, facts: &FhirFacts) -> Option<FollowUp> {
-    let observations = values(owner, resource, facts)?;
-    Some(FollowUp::DeviceValues { device: owner.clone(), observations })
+///
+/// # Errors
+/// 422 if they have a security label, which the patient's copy would not have.
+pub(super) fn follow_up(
+    owner: &EntityId,
+    resource: &Value,
+    facts: &FhirFacts,
+) -> Result<Option<FollowUp>, FhirError> {
+    let Some(observations) = values(owner, resource, facts) else { return Ok(None) };
+    if !observations.is_empty() && !security_labels(resource).is_empty() {
+        let reason = "an Observation of a device needs a subject if it has a security label";
+        let error = FhirError::new(ErrorCode::FhirReference, "Observation.subject", reason);
+        return Err(error.with_status(422));
+    }
+    Ok(Some(FollowUp::DeviceValues { device: owner.clone(), observations }))
 }
 
 /// The withdrawal of the values of such a resource when it is deleted.

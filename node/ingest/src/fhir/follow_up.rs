@@ -85,7 +85,7 @@ pub(super) async fn of(
         let merges = links::plan((exchange, snapshot), (facts, wanted.digest), owner);
         follow_ups.extend(merges.boxed().await?);
     }
-    follow_ups.extend(device_values::follow_up(owner, wanted.resource.value(), facts));
+    follow_ups.extend(device_values::follow_up(owner, wanted.resource.value(), facts)?);
     Ok(follow_ups)
 }
 

@@ -3,9 +3,11 @@
 //! a Subscription is its creator's. Callers have asked the owner already.
 
 mod cohort;
+mod displays;
 mod shared;
 mod wearer;
 
+use actors_core::access::Facts;
 use actors_patient::Withheld;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
@@ -48,6 +50,12 @@ pub(crate) fn can_hide((owner, withheld): (&EntityId, &Withheld), resource_type:
     (!is_open || resource_type == BINARY) && applies(owner, resource_type)
 }
 
+/// Whether the caller may see data with a label without a patient's permit.
+pub(super) fn sees_label((gateway, caller): Who<'_>, label: &str) -> bool {
+    let facts = Facts { labels: vec![label.to_owned()], ..Facts::default() };
+    gateway.runtime.may_look(caller.asking(), &gateway.patient("*"), facts)
+}
+
 /// What the check needs of a stored version; null for a deletion.
 pub(crate) fn body(owner: &EntityId, stored: &StoredResource) -> Result<Value, SubmitError> {
     let is_measured = worn::applies(owner, &stored.meta.key.resource_type);
@@ -64,6 +72,8 @@ struct Decision {
     refused_by: Option<EntityId>,
     /// The references that are left out or masked.
     withheld: Names,
+    /// The references that lose only their display texts.
+    undisplayed: Names,
     /// Whether the caller may see any of its patients.
     is_reader: bool,
     /// Whether the query of a cohort is left out too.
@@ -77,11 +87,16 @@ impl Decision {
         Self { is_hidden: true, refused_by: Some(patient.clone()), ..Self::default() }
     }
 
+    fn is_shortened(&self) -> bool {
+        !self.withheld.is_empty() || !self.undisplayed.is_empty()
+    }
+
     fn apply(&self, resource: Value) -> Option<Value> {
-        if self.is_hidden || self.withheld.is_empty() {
+        if self.is_hidden || !self.is_shortened() {
             return (!self.is_hidden).then_some(resource);
         }
         let mut resource = redact::without(resource, &self.withheld);
+        displays::remove(&mut resource, &self.undisplayed);
         if self.hides_query {
             cohort::remove_query(&mut resource);
         }
@@ -113,6 +128,19 @@ fn operation(key: &ResourceKey) -> String {
 
 /// `resource` is null for a deletion.
 async fn decide(
+    who: Who<'_>,
+    (owner, key): (&EntityId, &ResourceKey),
+    resource: &Value,
+) -> Result<Decision, SubmitError> {
+    let mut decision = decide_content(who, (owner, key), resource).await?;
+    let is_divisible = !linked::is_indivisible(&key.resource_type);
+    if owner.kind() == EntityKind::Patient && is_divisible && !decision.is_hidden {
+        decision.undisplayed = displays::withheld(who, owner, resource).await?;
+    }
+    Ok(decision)
+}
+
+async fn decide_content(
     (gateway, caller): Who<'_>,
     (owner, key): (&EntityId, &ResourceKey),
     resource: &Value,
@@ -160,7 +188,7 @@ pub(crate) async fn is_fully_visible(
     (owner, key): (&EntityId, &ResourceKey),
     resource: &Value,
 ) -> Result<bool, SubmitError> {
-    let decision = decide(who, (owner, key), resource).await?;
+    let decision = decide_content(who, (owner, key), resource).await?;
     Ok(!decision.is_hidden && decision.withheld.is_empty())
 }
 
@@ -170,7 +198,7 @@ pub(super) async fn would_lose(
     (owner, key): (&EntityId, &ResourceKey),
     (former, new): (&Value, Option<&Value>),
 ) -> Result<bool, SubmitError> {
-    let decision = decide(who, (owner, key), former).await?;
+    let decision = decide_content(who, (owner, key), former).await?;
     let is_masked = decision.is_reader && !decision.is_hidden && !decision.withheld.is_empty();
     Ok(is_masked && new.is_none_or(|new| !decision.withheld.is_subset(&patients::names_in(new))))
 }
@@ -190,7 +218,7 @@ pub(crate) async fn disclose(
 /// Audits a match that came from [`visible`]; returns whether it may still be sent.
 pub(crate) async fn audit_match(who: Who<'_>, found: &FoundMatch) -> Result<bool, SubmitError> {
     let key = found.key();
-    let decision = decide(who, (&found.owner, &key), &found.resource).await?;
+    let decision = decide_content(who, (&found.owner, &key), &found.resource).await?;
     let is_shown = !decision.is_hidden && decision.withheld.is_empty();
     decision.record(who, &key).await?;
     Ok(is_shown)
@@ -203,15 +231,17 @@ pub(crate) async fn disclose_stored(
     mut stored: StoredResource,
 ) -> Result<Option<StoredResource>, SubmitError> {
     let key = stored.meta.key.clone();
-    let may_be_masked =
-        || owner.kind() == EntityKind::Patient && mentions::may_name_others(owner, &stored);
+    let may_be_masked = || {
+        owner.kind() == EntityKind::Patient
+            && (mentions::may_name_others(owner, &stored) || displays::may_have(&stored))
+    };
     if !applies(owner, &key.resource_type) && !may_be_masked() {
         return Ok(Some(stored));
     }
     let body = body(owner, &stored)?;
     let decision = Box::pin(decide(who, (owner, &key), &body)).await?;
     let is_shown = !decision.is_hidden;
-    if !decision.withheld.is_empty()
+    if decision.is_shortened()
         && let Some(masked) = decision.apply(body)
     {
         stored.body = StoredBody::Json(Phi::new(masked.to_string().into_bytes()));

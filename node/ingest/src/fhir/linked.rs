@@ -23,6 +23,7 @@ pub(super) mod writes;
 use actors_core::RecordForm;
 use actors_runtime::SubmitError;
 use actors_store::{Mutation, Snapshot};
+use schema_fhir::extract::security_labels;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use serde_json::Value;
@@ -32,7 +33,7 @@ use crate::gateway::Gateway;
 
 pub(crate) use self::types::{
     BINARY, BUNDLE, DEVICE, GROUP, LIST, PATIENT, PERSON, PROVENANCE, TYPES, is_filed,
-    is_indivisible, is_outside,
+    is_indivisible, is_outside, is_source,
 };
 
 /// The extension of a Group that contains the query whose result it is.
@@ -72,7 +73,10 @@ pub(super) fn is_linked(owner: &EntityId, resource: &Value) -> bool {
         let named = mentions::named(owner, resource);
         return named.has_sources || !named.others.is_empty();
     }
-    is_outside(owner, of) && (is_cohort(resource) || !patients::names_in(resource).is_empty())
+    is_outside(owner, of)
+        && (is_cohort(resource)
+            || !patients::names_in(resource).is_empty()
+            || !security_labels(resource).is_empty())
 }
 
 /// The index rows of what a resource attaches and of the other patients whom it names. `base_url`

@@ -20,6 +20,7 @@ use super::address::{self, AddressClaim, FormerOwner};
 use super::claim::{CreateClaim, is_raced};
 use super::exchange::Exchange;
 use super::follow_up::{self, FollowUp};
+use super::kept_labels;
 use super::linked::{self, writes};
 use super::recorded::{self, Recorded};
 use super::scopes::writes::check_content;
@@ -165,7 +166,13 @@ pub(super) async fn plan_write(
         addressed(exchange, snapshot, (&owner, resource_type, &id), &wanted).await?;
     let AddressClaim { mut rows, mut preconditions, moved_from, former } = claim;
     test_data::check_resource(&exchange.gateway, (&owner, wanted.resource), former.as_ref())?;
-    let labelled = recorded.as_ref().and_then(|recorded| recorded.labelled(wanted.resource));
+    let labelled = match (&recorded, &former) {
+        (Some(recorded), _) => recorded.labelled(resource),
+        (None, Some(old)) => {
+            kept_labels::of_former((exchange, snapshot), old, (&owner, resource)).await?
+        }
+        (None, None) => None,
+    };
     let wanted = WriteRequest { resource: labelled.as_ref().unwrap_or(wanted.resource), ..wanted };
     if labelled.is_some() {
         facts.marks = extract(wanted.resource, &exchange.extract_context()).marks;

@@ -13,12 +13,9 @@ use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::patient::Registration;
-use serde_json::{Value, json};
 
+use super::kept_labels;
 use crate::error::ApiError;
-
-const CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
-const SENSITIVITY: &str = "http://terminology.hl7.org/CodeSystem/v3-ActCode";
 
 /// What a write follows.
 pub(super) struct Recorded {
@@ -83,19 +80,7 @@ async fn is_same_person(
 impl Recorded {
     /// The resource with the labels that were kept for it; `None` when it says them, or others.
     pub(super) fn labelled(&self, resource: &Resource) -> Option<Resource> {
-        if self.labels.is_empty() || resource.value().pointer("/meta/security").is_some() {
-            return None;
-        }
-        let codings = self.labels.iter().map(|code| {
-            let is_level = matches!(code.as_str(), "R" | "V");
-            json!({ "system": if is_level { CONFIDENTIALITY } else { SENSITIVITY }, "code": code })
-        });
-        let codings: Vec<Value> = codings.collect();
-        let mut value = resource.value().clone();
-        if !value.get("meta").is_some_and(Value::is_object) {
-            value["meta"] = json!({});
-        }
-        value["meta"]["security"] = Value::Array(codings);
-        Resource::from_value(value).ok()
+        let is_stated = resource.value().pointer("/meta/security").is_some();
+        if is_stated { None } else { kept_labels::added(resource, &self.labels) }
     }
 }

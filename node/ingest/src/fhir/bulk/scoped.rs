@@ -40,7 +40,11 @@ pub(super) async fn own_export(
     id: &str,
 ) -> Result<ExportJob, ApiError> {
     let job: ExportJob = own(gateway, asked, id).await?;
-    if job.authority.as_ref().is_none_or(|earlier| includes(&asked.caller, earlier)) {
+    // An app is bound to one purpose; other clients need not repeat theirs.
+    let app = asked.identity.as_ref().and_then(|identity| identity.app.as_ref());
+    if app.is_none_or(|app| app.purpose == job.purpose)
+        && job.authority.as_ref().is_none_or(|earlier| includes(&asked.caller, earlier))
+    {
         return Ok(job);
     }
     let scopes = Scopes::of(gateway, &asked.caller);

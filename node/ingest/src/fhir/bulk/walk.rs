@@ -9,13 +9,14 @@ use schema_fhir::Reference;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 
+use super::super::linked::key_of;
 use super::super::search::too_many;
-use super::super::{index, stored, whom};
+use super::super::{guard, index, stored, whom};
 use super::ask::{ExportRequest, ExportScope};
 use super::job::WalkPlace;
 use super::limits::{MEMBERS_MAX, TURN_OWNERS_MAX};
 use crate::error::ApiError;
-use crate::gateway::Gateway;
+use crate::gateway::{Caller, Gateway};
 use crate::http::limits::JOINED_RECORDS_MAX;
 
 /// Owners that are walked through one way.
@@ -34,7 +35,11 @@ impl Walk {
     ///
     /// # Errors
     /// `MED-PAT-002` when a name means several people; too costly for too many members.
-    pub(super) async fn new(gateway: &Gateway, request: &ExportRequest) -> Result<Self, ApiError> {
+    pub(super) async fn new(
+        gateway: &Gateway,
+        caller: &Caller,
+        request: &ExportRequest,
+    ) -> Result<Self, ApiError> {
         let mut stages = Vec::new();
         match &request.scope {
             ExportScope::System => {
@@ -48,7 +53,7 @@ impl Walk {
                 stages.push(Stage::Named(with_joined(gateway, &request.patients).await?));
             }
             ExportScope::Group { id, version } => {
-                let mut members = members(gateway, id, *version).await?;
+                let mut members = members((gateway, caller), id, *version).await?;
                 if !request.patients.is_empty() {
                     members.retain(|member| request.patients.contains(member));
                 }
@@ -97,14 +102,21 @@ impl Walk {
     }
 }
 
-/// The ids of the patients that a version of a Group names.
-async fn members(gateway: &Gateway, id: &str, version: u64) -> Result<Vec<String>, ApiError> {
+/// The ids of the patients that a version of a Group shows to the caller.
+async fn members(
+    (gateway, caller): (&Gateway, &Caller),
+    id: &str,
+    version: u64,
+) -> Result<Vec<String>, ApiError> {
     let snapshot = gateway.runtime.snapshot().await?;
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such Group");
     let owner = index::owner(&*snapshot, &gateway.tenant, "Group", id).await?;
     let owner = owner.ok_or_else(missing)?.entity;
     let group = query::resource(&*snapshot, &owner, "Group", id, Some(version)).await?;
     let group = group.as_ref().and_then(stored::json).ok_or_else(missing)?;
+    let key = key_of(&group);
+    let group = Box::pin(guard::visible((gateway, caller), (&owner, &key), group)).await?;
+    let group = group.ok_or_else(missing)?;
     let members = group["member"].as_array().into_iter().flatten();
     let present = members.filter(|member| member["inactive"] != true);
     let references = present.filter_map(|member| Reference::from_value(&member["entity"]));

@@ -50,7 +50,7 @@ async fn count_all(
     job: ExportJob,
 ) -> Result<(), ApiError> {
     gateway.runtime.settled(SETTLE_MS).await;
-    let walk = Walk::new(gateway, &job.request).await?;
+    let walk = Walk::new(gateway, caller, &job.request).await?;
     let exporter = Arc::new(Exporter::new(gateway, caller, job.clone()).await?);
     let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
     let mut job = job;

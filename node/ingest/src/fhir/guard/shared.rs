@@ -11,7 +11,7 @@ use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use serde_json::Value;
 
-use super::{Decision, Who, operation};
+use super::{Decision, Who, operation, sees_label};
 use crate::disclosure::{Disclosure, Permit};
 use crate::fhir::linked::patients::{self, Names, Patients, reference_name};
 use crate::fhir::linked::{self, BINARY, GROUP, PROVENANCE};
@@ -34,21 +34,21 @@ pub(super) async fn decide(
     let (mut refusing, mut shows_any, mut has_others) = (None, false, false);
     for (patient, names) in &patients.known {
         let record = gateway.runtime.known_state::<Patient>(snapshot, patient).await?;
-        let sees_label = |label: &String| {
+        let sees_here = |label: &String| {
             let facts =
                 Facts { labels: vec![label.clone()], ..Patient::facts(patient, &record.state) };
             gateway.runtime.may_look(caller.asking(), patient, facts)
         };
         let is_owner = patient == owner;
         let permit = disclosure.check_state(patient, &record.state).filter(|permit| {
-            is_owner || (!permit.withheld().hides(key) && labels.iter().all(sees_label))
+            is_owner || (!permit.withheld().hides(key) && labels.iter().all(sees_here))
         });
         let withheld = match &permit {
             Some(permit) => labelled_sources((permit, &record.state), &patients, names),
             None => names.clone(),
         };
         // Other patients do not keep anybody from a part of the owner's record.
-        let can_hide = !is_in_record || is_owner || of == BINARY;
+        let can_hide = !is_in_record || is_owner || of == BINARY || !withheld.is_disjoint(&targets);
         if can_hide && (permit.is_none() || !withheld.is_empty()) {
             let is_essential = linked::is_indivisible(of) || !withheld.is_disjoint(&targets);
             if is_essential || (is_owner && permit.is_none()) {
@@ -68,6 +68,10 @@ pub(super) async fn decide(
     }
     if let Some(patient) = refusing.filter(|_| !shows_any && of != GROUP) {
         return Ok(Decision::refused_by(patient));
+    }
+    let sees_labels = || labels.iter().all(|label| sees_label((gateway, caller), label));
+    if !is_in_record && !shows_any && !sees_labels() {
+        return Ok(Decision::refused_by(refusing.unwrap_or(owner)));
     }
     decision.disclosure = has_others.then_some(disclosure);
     Ok(decision)

@@ -73,7 +73,7 @@ impl Patients {
 }
 
 /// The resource that a literal reference leads to.
-pub(super) fn target(reference: Reference) -> Option<ResourceKey> {
+pub(crate) fn target(reference: Reference) -> Option<ResourceKey> {
     let reference = reference.kept_here();
     let resource_type = reference.resource_type()?.to_owned();
     Some(ResourceKey { resource_type, id: reference.id()?.to_owned() })

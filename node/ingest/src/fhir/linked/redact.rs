@@ -174,7 +174,9 @@ fn remove_narratives(value: &mut Value) {
 /// Replaces the remaining references, with their display texts.
 fn mask(value: &mut Value, names: &Names) {
     if refers(value, names) {
-        *value = json!({ "extension": [{ "url": ABSENT, "valueCode": "masked" }] });
+        // With a display text, it can be stored where a patient must be named.
+        let extension = json!([{ "url": ABSENT, "valueCode": "masked" }]);
+        *value = json!({ "extension": extension, "display": "masked" });
     } else if let Some(map) = value.as_object_mut() {
         map.values_mut().for_each(|inner| mask(inner, names));
     } else if let Some(items) = value.as_array_mut() {

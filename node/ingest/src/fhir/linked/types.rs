@@ -74,7 +74,7 @@ pub(crate) fn is_filed(resource_type: &str) -> bool {
 
 /// Whether a reference to a resource of a type concerns the patient whose record stores it. Devices
 /// and groups change patients.
-pub(super) fn is_source(resource_type: &str) -> bool {
+pub(crate) fn is_source(resource_type: &str) -> bool {
     ![DEVICE, GROUP, PATIENT].contains(&resource_type) && !is_impersonal(resource_type)
 }
 

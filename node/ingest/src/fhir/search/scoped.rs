@@ -90,8 +90,12 @@ impl Library<'_> {
             Condition::Own(_) => return None,
             Condition::Chain(target) => (target, self.to_see()),
             Condition::Has(target) => (target, self.to_search()),
-            Condition::All(all) | Condition::Any(all) => {
-                return all.iter().find_map(|one| self.unreachable_type(one));
+            Condition::All(all) => return all.iter().find_map(|one| self.unreachable_type(one)),
+            // A chain without a type has one alternative for each type that it can lead to.
+            Condition::Any(any) => {
+                let each: Option<Vec<_>> =
+                    any.iter().map(|one| self.unreachable_type(one)).collect();
+                return each?.first().copied();
             }
             Condition::Not(other) => return self.unreachable_type(other),
         };

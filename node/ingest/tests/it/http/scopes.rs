@@ -161,6 +161,7 @@ async fn a_search_finds_exactly_what_the_scopes_cover() {
         ("patient/*.rs", "Observation?performer=d1", "lab1 vit1"),
         ("patient/*.rs", "Observation?_id=lab2", ""),
         ("patient/*.rs", "Observation?patient.name=Canary", "lab1 vit1"),
+        ("patient/Patient.rs patient/Observation.rs", "Observation?patient._id=p1", "lab1 vit1"),
         ("patient/*.rs", "Patient?name=Canary", "p1"),
         ("patient/*.rs", "Patient/p1/*", "c1 lab1 vit1"),
         ("patient/*.rs", "?_count=50", "c1 d1 lab1 p1 vit1"),

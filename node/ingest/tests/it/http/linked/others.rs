@@ -44,6 +44,8 @@ pub(super) fn divisible() -> Vec<Value> {
         json!({ "resourceType": "Observation", "id": "both", "status": "final",
             "code": { "text": "Mood" }, "subject": to("Patient/p2"), "focus": [{ "type": "Patient",
             "identifier": { "system": "urn:hospital", "value": "MRN-p1" }, "display": MARKER }] }),
+        json!({ "resourceType": "Coverage", "id": "both", "status": "active", "subscriber": p1(),
+            "beneficiary": to("Patient/p2"), "payor": [{ "display": "insurer" }] }),
         json!({ "resourceType": "List", "id": "both", "status": "current", "mode": "working",
             "entry": [{ "item": p1() }, { "item": to("Patient/p2") }] }),
         json!({ "resourceType": "PaymentReconciliation", "id": "both", "status": "active",

@@ -1,9 +1,9 @@
 //! Merges, changes and deletions by users from whom something is withheld.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{AT, Site, condition, document, labelled, merge, permit};
-use crate::http::world::{node_with_pulse, patient};
+use super::{AT, Site, condition, document, labelled, merge, permit, refusal};
+use crate::http::world::{node_with_pulse, patient, vital};
 
 #[tokio::test]
 async fn a_permit_opens_only_the_labels_of_its_own_record() {
@@ -91,4 +91,119 @@ async fn the_versions_of_a_deleted_resource_keep_its_label() {
     site.send("lena", "DELETE", "/fhir/Condition/k1", None).await.expect(204);
     site.get("dana", "/fhir/Condition/k1/_history/1").await.expect(404);
     site.get("lena", "/fhir/Condition/k1/_history/1").await.expect(200);
+}
+
+#[tokio::test]
+async fn a_label_holds_without_a_patient_and_when_a_system_changes_the_patient() {
+    let node = node_with_pulse(AT).await;
+    node.register("p2").await;
+    let mut loose = labelled(condition("k2", "p1"), "V");
+    loose["subject"] = json!({ "display": "Jane Doe" });
+    node.put("/fhir/Condition/k1", &labelled(condition("k1", "p1"), "R")).await.expect(201);
+    node.put("/fhir/Condition/k2", &loose).await.expect(201);
+    let site = Site::secure(node).await;
+    site.get("dana", "/fhir/Condition/k2").await.expect(404);
+    site.send("dana", "DELETE", "/fhir/Condition/k2", None).await.expect(404);
+    assert!(!site.sees("dana", "/fhir/Condition", "secret").await);
+    for id in ["k1", "k2"] {
+        let path = format!("/fhir/Condition/{id}");
+        site.send("feed", "PUT", &path, Some(&condition(id, "p2"))).await.expect(200);
+        site.get("dana", &path).await.expect(404);
+        site.get("lena", &path).await.expect(200);
+    }
+}
+
+#[tokio::test]
+async fn a_reference_does_not_repeat_what_a_label_withholds() {
+    let node = node_with_pulse(AT).await;
+    node.put("/fhir/Condition/k1", &labelled(condition("k1", "p1"), "R")).await.expect(201);
+    let procedure = json!({
+        "resourceType": "Procedure", "id": "r1", "status": "completed",
+        "subject": { "reference": "Patient/p1" }, "code": { "text": "biopsy" },
+        "reasonReference": [{ "reference": "Condition/k1", "display": "secret" }],
+    });
+    node.put("/fhir/Procedure/r1", &procedure).await.expect(201);
+    let site = Site::secure(node).await;
+    for path in [
+        "/fhir/Procedure/r1",
+        "/fhir/Procedure/r1/_history",
+        "/fhir/Procedure?patient=p1",
+        "/fhir/Patient/p1/$everything",
+    ] {
+        assert!(site.sees("dana", path, "biopsy").await, "{path}");
+        assert!(!site.sees("dana", path, "secret").await, "{path}");
+        assert!(site.sees("lena", path, "secret").await, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_provenance_is_withheld_when_its_target_moves_to_a_patient_who_refuses() {
+    let node = node_with_pulse(AT).await;
+    node.register("p2").await;
+    node.put("/fhir/Consent/c1", &refusal("p2", Some("rex"))).await.expect(201);
+    node.put("/fhir/Condition/k1", &condition("k1", "p1")).await.expect(201);
+    let provenance = json!({
+        "resourceType": "Provenance", "id": "v1", "recorded": AT,
+        "target": [{ "reference": "Condition/k1" }], "agent": [{ "who": { "display": "lab" } }],
+    });
+    node.put("/fhir/Provenance/v1", &provenance).await.expect(201);
+    node.put("/fhir/Condition/k1", &condition("k1", "p2")).await.expect(200);
+    let site = Site::secure(node).await;
+    site.get("rex", "/fhir/Provenance/v1").await.expect(404);
+    site.get("dana", "/fhir/Provenance/v1").await.expect(200);
+}
+
+#[tokio::test]
+async fn a_warning_stays_withheld_with_the_value_that_raised_it() {
+    let node = node_with_pulse(AT).await;
+    let mut fast = labelled(vital("p1", "8867-4", "137", "/min", "2026-11-23T08:00:01Z"), "R");
+    fast["id"] = json!("fast");
+    node.put("/fhir/Observation/fast", &fast).await.expect(201);
+    let mut calm = vital("p1", "8867-4", "61", "/min", "2026-11-23T08:00:02Z");
+    calm["id"] = json!("calm");
+    node.put("/fhir/Observation/calm", &calm).await.expect(201);
+    let site = Site::secure(node).await;
+    let warnings = async |who| {
+        let alerts = site.get(who, "/api/v1/alerts").await.expect(200).at("/alerts").clone();
+        let of_value = |one: &&Value| one["observation"] == "fast" && one["severity"] != "critical";
+        alerts.as_array().unwrap().iter().filter(of_value).count()
+    };
+    assert!(warnings("lena").await > 0);
+    assert_eq!(warnings("dana").await, 0);
+}
+
+#[tokio::test]
+async fn a_labelled_value_of_a_device_needs_a_subject() {
+    let node = node_with_pulse(AT).await;
+    let mut value = labelled(vital("p1", "8867-4", "97", "/min", AT), "R");
+    value["id"] = json!("o2");
+    value.as_object_mut().unwrap().remove("subject");
+    value["device"] = json!({ "reference": "Device/monitor" });
+    node.put("/fhir/Observation/o2", &value).await.refused(422, "MED-FHIR-008");
+}
+
+#[tokio::test]
+async fn a_group_is_exported_without_the_members_that_a_read_withholds() {
+    let node = node_with_pulse(AT).await;
+    node.register("p2").await;
+    node.put("/fhir/Consent/c1", &permit("p2", "dana")).await.expect(201);
+    let member = |id| json!({ "entity": { "reference": format!("Patient/{id}") } });
+    let group = json!({
+        "resourceType": "Group", "id": "g1", "type": "person", "actual": true,
+        "member": [member("p1"), member("p2")],
+    });
+    node.put("/fhir/Group/g1", &labelled(group, "R")).await.expect(201);
+    let site = Site::secure(node).await;
+    for (who, members) in [("lena", 2), ("dana", 1)] {
+        let started = site.get(who, "/fhir/Group/g1/$export?_type=Patient").await.expect(202);
+        let status = started.header("content-location");
+        let status = &status[status.find("/fhir/").unwrap()..];
+        let mut manifest = site.get(who, status).await;
+        while manifest.status == 202 {
+            tokio::task::yield_now().await;
+            manifest = site.get(who, status).await;
+        }
+        assert_eq!(*manifest.expect(200).at("/output/0/count"), members, "{who}");
+    }
+    site.get("rex", "/fhir/Group/g1/$export").await.expect(404);
 }
