@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::exchange::{Exchange, Prefer};
 use super::history::{HistoryOf, history};
 use super::index;
-use super::read::{self, stored_version};
+use super::read;
 use super::reading::is_known;
 use super::search::{self, Searcher};
 use super::store::StoredWrite;
@@ -198,14 +198,11 @@ pub(crate) async fn answer_gets(
     answers: &mut EntryAnswers,
 ) {
     for (index, stored) in std::mem::take(&mut answers.shown) {
-        let version = &stored.version;
-        let gateway = &exchange.gateway;
-        let number = Some(version.version);
-        let shown = stored_version(gateway, &stored.owner, &version.key, number).await;
+        let shown = super::respond::representation(exchange, &stored).await;
         if let (Ok(shown), Some(EntryAnswer::Done(response))) =
             (shown, answers.by_place.get_mut(&index))
         {
-            response.resource = Some(shown.resource);
+            response.resource = Some(shown);
         }
     }
     for entry in plan.entries.iter().filter(|entry| entry.method == Method::Get) {

@@ -54,6 +54,8 @@ pub(crate) struct Exchange {
     pub(crate) patience: Backoff,
     /// Whether commands need not bring the message along.
     pub(crate) is_archived: AtomicBool,
+    /// Whether it patches a resource with texts that the caller may not see.
+    pub(crate) withholds_texts: AtomicBool,
     /// Whether it brings what others decided, in any order: a batch, or what no FHIR client sent.
     pub(crate) is_record: AtomicBool,
     /// The patients as a source document describes them; each write to one is checked (ID-1).
@@ -74,6 +76,7 @@ impl Exchange {
             source,
             key: None,
             content: MessageDigest::of(command.as_bytes()),
+            withholds_texts: AtomicBool::new(false),
             command,
             is_archived: AtomicBool::new(raw.is_empty()),
             raw,

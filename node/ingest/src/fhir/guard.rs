@@ -192,6 +192,15 @@ pub(crate) async fn is_fully_visible(
     Ok(!decision.is_hidden && decision.withheld.is_empty())
 }
 
+/// Whether a resource has display texts or narratives that the caller may not see.
+pub(super) async fn withholds_texts(
+    who: Who<'_>,
+    (owner, key): (&EntityId, &ResourceKey),
+    resource: &Value,
+) -> Result<bool, SubmitError> {
+    Ok(!decide(who, (owner, key), resource).await?.undisplayed.is_empty())
+}
+
 /// Whether replacing or deleting a resource would remove references that are masked for the caller.
 pub(super) async fn would_lose(
     who: Who<'_>,

@@ -1,6 +1,8 @@
 //! PATCH: a part of a resource is changed as it is then. Another change at the same time is not
 //! lost: the patch is applied again to what came of it.
 
+use std::sync::atomic::Ordering;
+
 use actors_patient::Patient;
 use actors_patient::command::WriteMode;
 use actors_patient::state::has_person;
@@ -308,6 +310,13 @@ pub(super) async fn plan_patch(
     let place = (&before.owner, &before.key);
     if !super::guard::is_fully_visible((gateway, caller), place, &before.resource).await? {
         return Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"));
+    }
+    if super::guard::withholds_texts((gateway, caller), place, &before.resource).await? {
+        if patch.reads() {
+            let reason = "parts of this resource are withheld, so a patch may not test or copy";
+            return Err(ApiError::new(ErrorCode::AccessDenied, reason));
+        }
+        exchange.withholds_texts.store(true, Ordering::Relaxed);
     }
     if if_match.is_some_and(|expected| expected != before.version) {
         let reason = "the current version is not the expected one";

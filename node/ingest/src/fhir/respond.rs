@@ -1,6 +1,7 @@
 //! Results in HTTP: status, ETag, Last-Modified, Location, and what the client accepts.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use actors_patient::command::WriteOutcome;
 use axum::body::Body;
@@ -18,8 +19,9 @@ use super::answer_form::is_acceptable;
 use super::bundle::ProcessedBundle;
 use super::exchange::{Exchange, Prefer};
 use super::read::{FoundResource, read, stored_version};
-use super::stored;
+use super::store::StoredWrite;
 use super::write::WriteResult;
+use super::{guard, stored};
 use crate::error::ApiError;
 use crate::error::QUARANTINE_HEADER;
 use crate::http::app::App;
@@ -169,12 +171,26 @@ pub(crate) fn bundle_response(processed: &ProcessedBundle) -> Response {
     response
 }
 
+/// The version that a write stored, as its author may see it.
+pub(super) async fn representation(
+    exchange: &Exchange,
+    StoredWrite { owner, version, .. }: &StoredWrite,
+) -> Result<Value, ApiError> {
+    let (Exchange { gateway, caller, .. }, key) = (exchange, &version.key);
+    let mut resource = stored_version(gateway, owner, key, Some(version.version)).await?.resource;
+    if exchange.withholds_texts.load(Ordering::Relaxed) {
+        let visible = Box::pin(guard::visible((gateway, caller), (owner, key), resource)).await?;
+        let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
+        resource = visible.ok_or_else(missing)?;
+    }
+    Ok(stored::for_purpose(resource, &caller.purpose))
+}
+
 /// The answer to a single write.
 pub(crate) async fn written(
     exchange: &Exchange,
     written: WriteResult,
 ) -> Result<Response, ApiError> {
-    let gateway = &exchange.gateway;
     let (stored, status) = match written {
         WriteResult::Nothing => return Ok(empty_response(204)),
         WriteResult::Deleted(number) => {
@@ -205,12 +221,8 @@ pub(crate) async fn written(
             json_response(status, &stored.warning_outcome().unwrap_or_else(plain))
         }
         Some(Prefer::Representation) | None => {
-            let number = Some(version.version);
-            match stored_version(gateway, &stored.owner, &version.key, number).await {
-                Ok(shown) => {
-                    let purpose = &exchange.caller.purpose;
-                    json_response(status, &stored::for_purpose(shown.resource, purpose))
-                }
+            match representation(exchange, &stored).await {
+                Ok(resource) => json_response(status, &resource),
                 // It is stored, whatever keeps it from being read now: an error would say that it
                 // is not.
                 Err(_) => empty_response(status),

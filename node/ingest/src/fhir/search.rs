@@ -153,8 +153,8 @@ pub(crate) async fn search_in(
     library.reads_texts = query.applied.iter().any(is_text);
     if let Scope::Compartment(of, id, _) = scope {
         within(&mut query, of, id);
-        if of == "Patient" && library.scopes.is_restricted() {
-            // An app's patient includes the records that are merged with it.
+        if of == "Patient" {
+            // A patient includes the records that are merged with it.
             asked::name_people(&library, &mut query).await?;
         }
     }

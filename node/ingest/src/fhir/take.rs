@@ -133,6 +133,7 @@ fn exchange(app: &Arc<App>, sent: &RawWrite, base_url: &str) -> Exchange {
         keeps_refused: true,
         patience: Backoff::NONE,
         is_archived: AtomicBool::new(false),
+        withholds_texts: AtomicBool::new(false),
         is_record: AtomicBool::new(false),
         subjects: Default::default(),
         gateway,
@@ -153,7 +154,8 @@ async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, 
     let entity = exchange.gateway.directory(operand(&parts));
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     check_request(exchange, &sent.method, &parts).await?;
-    let may = may_write(exchange, &sent.method, (&entity, &operation));
+    let may = may_write(exchange, &sent.method, (&entity, &operation))
+        || (parts.len() == 1 && only_reads(&exchange.body));
     check_purpose_and(may, gateway, caller, (entity, &operation)).await?;
     crate::test_data::check_source(gateway, &exchange.source).await?;
     let if_match = match &sent.if_match {
@@ -247,6 +249,13 @@ fn may_write(exchange: &Exchange, method: &str, (entity, operation): (&EntityId,
     let somebody = gateway.patient("");
     gateway.is_allowed(caller, action, (entity, operation))
         || holds_consents && gateway.is_allowed(caller, action, (&somebody, RECORD_CONSENT))
+}
+
+/// Whether a Bundle has only GET entries, each of which is judged as a read.
+fn only_reads(body: &[u8]) -> bool {
+    let Ok(bundle) = schema_budget::json::parse(body) else { return false };
+    let entries = bundle["entry"].as_array().filter(|entries| !entries.is_empty());
+    entries.is_some_and(|entries| entries.iter().all(|one| one["request"]["method"] == "GET"))
 }
 
 /// The type that the path of a write names.

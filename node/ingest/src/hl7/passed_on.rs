@@ -5,7 +5,7 @@ use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use actors_store::{Snapshot, keys};
 use schema_hl7::{DecodedMessage, Header, Message, MessageContent, PatientIdentity};
-use schema_types::ids::{EntityId, MessageDigest};
+use schema_types::ids::{EncounterId, EntityId, MessageDigest};
 use schema_wire::journal::decode_message;
 
 use super::content::content_of;
@@ -25,6 +25,8 @@ pub(crate) struct TakenMessage {
     pub(crate) has_unresolved_patient: bool,
     /// The security labels that it states (ARV-3).
     pub(crate) labels: Vec<String>,
+    /// The stays that it reports on.
+    pub(crate) stays: Vec<EncounterId>,
 }
 
 impl TakenMessage {
@@ -36,6 +38,7 @@ impl TakenMessage {
         let Ok(reading) = ReadableMessage::of(gateway, raw, None).await else { return Ok(None) };
         let decoded = reading.decode(gateway, MessageDigest::of(raw), gateway.runtime.now());
         let Ok(DecodedMessage { payload, .. }) = decoded else { return Ok(None) };
+        let stays = stays(&payload);
         let (identities, labels) = identities(payload);
         let snapshot = gateway.runtime.snapshot().await?;
         let resolver = PatientResolver {
@@ -58,8 +61,13 @@ impl TakenMessage {
             }
         }
         let ReadableMessage { header, message, .. } = reading;
-        Ok(Some(Self { header, message, people, has_unresolved_patient, labels }))
+        Ok(Some(Self { header, message, people, has_unresolved_patient, labels, stays }))
     }
+}
+
+fn stays(payload: &MessageContent) -> Vec<EncounterId> {
+    let MessageContent::Adt(people) = payload else { return Vec::new() };
+    people.iter().filter_map(|adt| Some(adt.movement.as_ref()?.0.clone())).collect()
 }
 
 fn identities(payload: MessageContent) -> (Vec<PatientIdentity>, Vec<String>) {

@@ -140,8 +140,16 @@ impl Composer<'_> {
             let state = load::load::<Patient>(snapshot, person).await?.state;
             let runtime = &self.gateway.runtime;
             let hidden = runtime.withheld_labels::<Patient>(request, (person, &state));
-            let is_hidden = taken.labels.iter().any(|label| hidden.contains(label));
-            if is_hidden || visible.withheld.needless().is_some() {
+            let withheld = &visible.withheld;
+            // A stay that the record has under another name may be any of the withheld ones.
+            let hides_stay = |stay| match state.encounters.contains_key(stay) {
+                true => withheld.hides_stay(stay),
+                false => state.encounters.keys().any(|other| withheld.hides_stay(other)),
+            };
+            let is_hidden = taken.labels.iter().any(|label| hidden.contains(label))
+                || taken.stays.iter().any(hides_stay)
+                || withheld.hides_identity();
+            if is_hidden || withheld.needless().is_some() {
                 return Ok(Composed::Withheld);
             }
         }

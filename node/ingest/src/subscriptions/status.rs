@@ -74,6 +74,7 @@ fn exchange(gateway: &Gateway, resource: &Value) -> Exchange {
         keeps_refused: false,
         patience: Backoff::NONE,
         is_archived: AtomicBool::new(false),
+        withholds_texts: AtomicBool::new(false),
         is_record: AtomicBool::new(false),
         subjects: Default::default(),
     }

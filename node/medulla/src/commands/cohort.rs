@@ -194,15 +194,19 @@ async fn members(api: &Api, question: &str) -> Result<(BTreeSet<String>, Value),
 fn group(name: &str, question: &str, members: &BTreeSet<String>) -> Value {
     let member = |id: &String| json!({ "entity": { "reference": format!("Patient/{id}") } });
     let members: Vec<Value> = members.iter().map(member).collect();
-    json!({
+    let mut group = json!({
         "resourceType": "Group",
         "extension": [{ "url": QUESTION, "valueString": question }],
         "identifier": [{ "system": SYSTEM, "value": name }],
         "active": true, "type": "person", "actual": true,
         "code": { "coding": [{ "system": SYSTEM, "code": name }] },
         "name": name, "quantity": members.len(),
-        "member": (!members.is_empty()).then_some(members),
-    })
+    });
+    // FHIR has neither empty arrays nor nulls.
+    if !members.is_empty() {
+        group["member"] = Value::Array(members);
+    }
+    group
 }
 
 async fn keep(api: &Api, (name, question): (&str, &str), screen: &Screen) -> Result<(), Failure> {

@@ -1,4 +1,5 @@
-//! The display text of a reference repeats what its target says, so it is withheld with the target.
+//! The display text of a reference and the narratives around it repeat what its target says, so
+//! they are withheld with the target.
 
 use actors_core::purpose::Needless;
 use actors_patient::{Patient, Withheld};
@@ -19,7 +20,7 @@ pub(super) fn may_have(stored: &StoredResource) -> bool {
     let text = String::from_utf8_lossy(body.expose());
     text.split("\"reference\":\"").skip(1).any(|rest| {
         rest.split_once('"').is_some_and(|(reference, _)| target_of(reference).is_some())
-    }) && text.contains("\"display\"")
+    }) && (text.contains("\"display\"") || text.contains("\"div\""))
 }
 
 /// The references in a resource of `record` whose texts a label withholds from the caller.
@@ -29,7 +30,7 @@ pub(super) async fn withheld(
     resource: &Value,
 ) -> Result<Names, SubmitError> {
     let mut found = Vec::new();
-    collect(resource, &mut found);
+    collect(resource, false, &mut found);
     if found.is_empty() {
         return Ok(Names::new());
     }
@@ -43,32 +44,44 @@ pub(super) async fn withheld(
     Ok(found.into_iter().map(|(name, _)| name.to_owned()).collect())
 }
 
-/// Removes the texts of these references. The depth is bounded by the limits of the parser.
-pub(super) fn remove(value: &mut Value, names: &Names) {
+/// Removes the texts of these references, and returns whether the value contains one. The depth is
+/// bounded by the limits of the parser.
+pub(super) fn remove(value: &mut Value, names: &Names) -> bool {
     let is_withheld = value["reference"].as_str().is_some_and(|name| names.contains(name));
+    let has_narrative = has_narrative(value);
+    let mut contains = is_withheld;
     if let Some(members) = value.as_object_mut() {
+        members.values_mut().for_each(|member| contains |= remove(member, names));
         if is_withheld {
             members.shift_remove("display");
         }
-        members.values_mut().for_each(|member| remove(member, names));
+        if contains && has_narrative {
+            members.shift_remove("text");
+        }
     } else if let Some(items) = value.as_array_mut() {
-        items.iter_mut().for_each(|item| remove(item, names));
+        items.iter_mut().for_each(|item| contains |= remove(item, names));
     }
+    contains
+}
+
+fn has_narrative(value: &Value) -> bool {
+    value["text"].get("div").is_some()
 }
 
 fn target_of(reference: &str) -> Option<ResourceKey> {
     target(Reference::from_text(reference)).filter(|key| is_source(&key.resource_type))
 }
 
-fn collect<'a>(value: &'a Value, found: &mut Vec<(&'a str, ResourceKey)>) {
+fn collect<'a>(value: &'a Value, is_narrated: bool, found: &mut Vec<(&'a str, ResourceKey)>) {
     if let Some(members) = value.as_object() {
-        if members.contains_key("display")
+        let is_narrated = is_narrated || has_narrative(value);
+        if (is_narrated || members.contains_key("display"))
             && let Some(name) = value["reference"].as_str()
         {
             found.extend(target_of(name).map(|key| (name, key)));
         }
-        members.values().for_each(|member| collect(member, found));
+        members.values().for_each(|member| collect(member, is_narrated, found));
     } else if let Some(items) = value.as_array() {
-        items.iter().for_each(|item| collect(item, found));
+        items.iter().for_each(|item| collect(item, is_narrated, found));
     }
 }

@@ -189,8 +189,9 @@ pub(crate) async fn check(
     for patient in &deciding {
         Box::pin(write.check_patient(exchange, snapshot, patient)).await?;
     }
+    let is_shortened = new.is_some_and(|(_, new)| redact::is_labelled(new));
     if let Some((owner, former)) = former
-        && is_linked(owner, former)
+        && (is_linked(owner, former) || (is_shortened && !is_system(exchange)))
     {
         Box::pin(write.check_loss(exchange, (owner, former), new.map(|(_, new)| new))).await?;
     }

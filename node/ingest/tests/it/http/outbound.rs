@@ -261,6 +261,18 @@ async fn where_policies_hold_a_receiver_needs_a_role_that_lets_it_read() {
     assert!(sending.lab.came("stranger").is_empty());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_later_message_about_a_labelled_stay_is_withheld_too() {
+    let sending = Sending::guarded(limits(vec![receiver("lab", &["adt"])])).await;
+    let admission = String::from_utf8(hospital("A01", "1", "4711", "W1")).unwrap();
+    sending.take(admission.replace("ZXX|own|content", "ARV|1|A|PSY").as_bytes()).await;
+    sending.take(&hospital("A08", "2", "4711", "W1")).await;
+    sending.take(&hospital("A01", "3", "4712", "W1")).await;
+    let came = sending.until("lab", 1).await;
+    sending.idle().await;
+    assert!(came[0].contains("4712") && sending.lab.came("lab").len() == 1, "{came:?}");
+}
+
 #[tokio::test]
 async fn a_node_without_receivers_sends_nothing() {
     let node = Node::new().await;

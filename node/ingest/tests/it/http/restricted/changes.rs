@@ -121,6 +121,8 @@ async fn a_reference_does_not_repeat_what_a_label_withholds() {
         "resourceType": "Procedure", "id": "r1", "status": "completed",
         "subject": { "reference": "Patient/p1" }, "code": { "text": "biopsy" },
         "reasonReference": [{ "reference": "Condition/k1", "display": "secret" }],
+        "text": { "status": "generated",
+            "div": "<div xmlns=\"http://www.w3.org/1999/xhtml\">secret</div>" },
     });
     node.put("/fhir/Procedure/r1", &procedure).await.expect(201);
     let site = Site::secure(node).await;
@@ -134,6 +136,17 @@ async fn a_reference_does_not_repeat_what_a_label_withholds() {
         assert!(!site.sees("dana", path, "secret").await, "{path}");
         assert!(site.sees("lena", path, "secret").await, "{path}");
     }
+    let path = "/fhir/Procedure/r1";
+    let shortened = site.get("dana", path).await.json;
+    site.send("dana", "PUT", path, Some(&shortened)).await.expect(403);
+    let patch = json!({ "resourceType": "Parameters", "parameter": [{ "name": "operation", "part": [
+        { "name": "type", "valueCode": "replace" },
+        { "name": "path", "valueString": "Procedure.status" },
+        { "name": "value", "valueCode": "stopped" },
+    ] }] });
+    let patched = site.send("dana", "PATCH", path, Some(&patch)).await.expect(200);
+    assert!(patched.text.contains("stopped") && !patched.text.contains("secret"));
+    assert!(site.sees("lena", path, "secret").await);
 }
 
 #[tokio::test]
@@ -156,6 +169,7 @@ async fn a_provenance_is_withheld_when_its_target_moves_to_a_patient_who_refuses
 #[tokio::test]
 async fn a_warning_stays_withheld_with_the_value_that_raised_it() {
     let node = node_with_pulse(AT).await;
+    node.post("/fhir/Observation", &vital("p1", "9279-1", "21", "/min", AT)).await.expect(201);
     let mut fast = labelled(vital("p1", "8867-4", "137", "/min", "2026-11-23T08:00:01Z"), "R");
     fast["id"] = json!("fast");
     node.put("/fhir/Observation/fast", &fast).await.expect(201);
@@ -206,4 +220,21 @@ async fn a_group_is_exported_without_the_members_that_a_read_withholds() {
         assert_eq!(*manifest.expect(200).at("/output/0/count"), members, "{who}");
     }
     site.get("rex", "/fhir/Group/g1/$export").await.expect(404);
+}
+
+#[tokio::test]
+async fn a_compartment_follows_a_merge_and_readers_may_batch_their_reads() {
+    let node = node_with_pulse(AT).await;
+    node.register("p2").await;
+    node.put("/fhir/Condition/k1", &condition("k1", "p1")).await.expect(201);
+    merge(&node, "p1", "p2").await;
+    let site = Site::secure(node).await;
+    let batch = |request: Value| json!({ "resourceType": "Bundle", "type": "batch", "entry": [{ "request": request }] });
+    let read = batch(json!({ "method": "GET", "url": "Patient/p2/Condition" }));
+    for who in ["dana", "bill", "ada"] {
+        let answer = site.send(who, "POST", "/fhir", Some(&read)).await.expect(200);
+        assert_eq!(answer.at("/entry/0/resource/total"), 1, "{who}: {}", answer.text);
+    }
+    let delete = batch(json!({ "method": "DELETE", "url": "Condition/k1" }));
+    site.send("bill", "POST", "/fhir", Some(&delete)).await.expect(403);
 }
