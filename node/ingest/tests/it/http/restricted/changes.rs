@@ -229,7 +229,10 @@ async fn a_compartment_follows_a_merge_and_readers_may_batch_their_reads() {
     node.put("/fhir/Condition/k1", &condition("k1", "p1")).await.expect(201);
     merge(&node, "p1", "p2").await;
     let site = Site::secure(node).await;
-    let batch = |request: Value| json!({ "resourceType": "Bundle", "type": "batch", "entry": [{ "request": request }] });
+    let batch = |request: Value| {
+        let entry = json!([{ "request": request }]);
+        json!({ "resourceType": "Bundle", "type": "batch", "entry": entry })
+    };
     let read = batch(json!({ "method": "GET", "url": "Patient/p2/Condition" }));
     for who in ["dana", "bill", "ada"] {
         let answer = site.send(who, "POST", "/fhir", Some(&read)).await.expect(200);
