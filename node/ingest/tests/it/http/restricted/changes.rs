@@ -168,12 +168,13 @@ async fn a_provenance_is_withheld_when_its_target_moves_to_a_patient_who_refuses
 
 #[tokio::test]
 async fn a_warning_stays_withheld_with_the_value_that_raised_it() {
-    let node = node_with_pulse(AT).await;
-    node.post("/fhir/Observation", &vital("p1", "9279-1", "21", "/min", AT)).await.expect(201);
-    let mut fast = labelled(vital("p1", "8867-4", "137", "/min", "2026-11-23T08:00:01Z"), "R");
+    let at = "2026-11-22T23:50:00Z";
+    let node = node_with_pulse(at).await;
+    node.post("/fhir/Observation", &vital("p1", "9279-1", "21", "/min", at)).await.expect(201);
+    let mut fast = labelled(vital("p1", "8867-4", "137", "/min", "2026-11-22T23:51:00Z"), "R");
     fast["id"] = json!("fast");
     node.put("/fhir/Observation/fast", &fast).await.expect(201);
-    let mut calm = vital("p1", "8867-4", "61", "/min", "2026-11-23T08:00:02Z");
+    let mut calm = vital("p1", "8867-4", "61", "/min", "2026-11-22T23:52:00Z");
     calm["id"] = json!("calm");
     node.put("/fhir/Observation/calm", &calm).await.expect(201);
     let site = Site::secure(node).await;
@@ -233,10 +234,11 @@ async fn a_compartment_follows_a_merge_and_readers_may_batch_their_reads() {
         let entry = json!([{ "request": request }]);
         json!({ "resourceType": "Bundle", "type": "batch", "entry": entry })
     };
-    let read = batch(json!({ "method": "GET", "url": "Patient/p2/Condition" }));
+    let read = batch(json!({ "method": "GET", "url": "Condition?patient=p2" }));
     for who in ["dana", "bill", "ada"] {
         let answer = site.send(who, "POST", "/fhir", Some(&read)).await.expect(200);
         assert_eq!(answer.at("/entry/0/resource/total"), 1, "{who}: {}", answer.text);
+        assert!(site.sees(who, "/fhir/Patient/p2/Condition", "secret").await, "{who}");
     }
     let delete = batch(json!({ "method": "DELETE", "url": "Condition/k1" }));
     site.send("bill", "POST", "/fhir", Some(&delete)).await.expect(403);
