@@ -273,6 +273,9 @@ pub trait Entity: Sized + Send + Sync + 'static {
         state.clone()
     }
 
+    /// Removes all alerts that are not critical from a reply.
+    fn retain_critical_alerts(_reply: &mut Self::Reply) {}
+
     /// What somebody is told who may not know of the entity: the same as when there were none.
     const UNKNOWN: (ErrorCode, &'static str) = (ErrorCode::AccessDenied, "no policy allows this");
 

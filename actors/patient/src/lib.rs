@@ -113,6 +113,12 @@ impl Entity for Patient {
         Withheld::of(state, labels).without(state)
     }
 
+    fn retain_critical_alerts(reply: &mut Self::Reply) {
+        if let command::Reply::Alerts(alerts) = reply {
+            alerts.retain(|alert| alert.severity == schema_types::patient::Severity::Critical);
+        }
+    }
+
     fn decide(
         state: &State,
         context: &Context<'_>,

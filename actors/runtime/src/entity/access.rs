@@ -96,7 +96,7 @@ impl AccessControl {
             return Ok(());
         }
         let mut facts = facts();
-        if facts.has_critical_alert && note.operation == READ_ALERTS {
+        if reads_critical_alert(note, &facts) {
             // The labels are judged again, and what they hide is taken out of the answer.
             facts.labels.clear();
         }
@@ -114,6 +114,19 @@ impl AccessControl {
         };
         let is_consented = consent.is_some() || is_report_of_system(judge.as_ref(), &ask);
         if is_consented && judge.allows(&ask) { Ok(()) } else { Err(denied()) }
+    }
+
+    /// Whether the caller may read the alerts of a patient only because one of them is critical.
+    pub(crate) fn sees_only_critical_alerts(
+        &self,
+        request: AccessRequest<'_>,
+        entity: &EntityId,
+        facts: Facts,
+    ) -> bool {
+        let note = AuditNote::new(AuditAction::Read, READ_ALERTS);
+        let has_critical_alert = facts.has_critical_alert;
+        let facts = || Facts { has_critical_alert: false, ..facts };
+        has_critical_alert && self.check(request, (entity, &note), facts).is_err()
     }
 
     /// Refuses a change of consents by those whom they refuse, broken glass or not, and by those
@@ -187,7 +200,8 @@ impl AccessControl {
             grant,
             purpose: request.purpose,
             labels: &facts.labels,
-            resource_type: note.resource_type(),
+            // No rule names the empty type, so a refusal of resource types hides no critical alert.
+            resource_type: reads_critical_alert(note, facts).then_some("").or(note.resource_type()),
             now: self.now(),
         };
         let gives_copy = note.action == AuditAction::Read && grant.has_role(PRIVACY_OFFICER_ROLE);
@@ -253,6 +267,10 @@ impl AccessControl {
         let grant = Grant { scopes: None, fhir_records: None, ..Grant::clone(grant) };
         Some(Authority::Granted(Arc::new(grant)))
     }
+}
+
+fn reads_critical_alert(note: &AuditNote, facts: &Facts) -> bool {
+    facts.has_critical_alert && note.operation == READ_ALERTS
 }
 
 /// Whether a write comes from a sending system, which no refusal stops: a result that is not filed

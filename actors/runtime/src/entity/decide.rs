@@ -267,7 +267,7 @@ impl<E: Entity> Decider<E> {
             };
         }
         let decision = match decided {
-            Ok(decision) => decision,
+            Ok(decision) => self.with_visible_alerts(node, &header, decision),
             Err(rejection) => return self.refused(&header, rejection),
         };
         if erase::erases(&decision)

@@ -152,6 +152,17 @@ impl Runtime {
         live::renew(&*self.node.core.store, patient).await
     }
 
+    /// Whether the caller may read the alerts of a patient only because one of them is critical.
+    #[must_use]
+    pub fn sees_only_critical_alerts<E: Entity>(
+        &self,
+        request: AccessRequest<'_>,
+        entity: &EntityId,
+        state: &E::State,
+    ) -> bool {
+        self.access().sees_only_critical_alerts(request, entity, E::facts(entity, state))
+    }
+
     /// The labels within a state, read without asking the entity, that somebody may not see.
     #[must_use]
     pub fn withheld_labels<E: Entity>(

@@ -14,7 +14,7 @@ use node_ingest::gateway::Caller;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
-use schema_types::patient::{Alert, AlertCondition, EncounterStatus, PatientState};
+use schema_types::patient::{Alert, AlertCondition, EncounterStatus, PatientState, Severity};
 use schema_wire::rpc_capnp as wire;
 use tokio::sync::broadcast;
 
@@ -182,10 +182,16 @@ impl AlertSource {
         let labels = runtime.withheld_labels::<Patient>(self.caller.asking(), record);
         let withheld = Withheld::of(&known.state, &labels);
         let reduced = (!withheld.is_empty()).then(|| withheld.without(&known.state));
+        let (request, patient) = (self.caller.asking(), &found.patient);
+        let only_critical =
+            runtime.sees_only_critical_alerts::<Patient>(request, patient, &known.state);
         let item = |change: &LoggedAlertChange| {
             let alert = alert_of(reduced.as_ref().unwrap_or(&known.state), &change.condition);
             // Where something is withheld, an alert that is not in the record may be part of it.
-            let is_shown = alert.is_some() || reduced.is_none();
+            let is_shown = match &alert {
+                Some(alert) => !only_critical || alert.severity == Severity::Critical,
+                None => !only_critical && reduced.is_none(),
+            };
             let (patient, change) = (found.patient.clone(), change.clone());
             is_shown.then_some(AlertItem { patient, change, alert })
         };

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::{AuditNote, Authority, Entity, Facts, Header, Rejection};
+use actors_core::access::READ_ALERTS;
+use actors_core::{AuditNote, Authority, Decision, Entity, Facts, Header, Rejection};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 
@@ -116,6 +117,23 @@ impl<E: Entity> Decider<E> {
         let request = AccessRequest::of(header);
         let labels = node.access.withheld_labels::<E>(request, (self.entity(), &self.state));
         (!labels.is_empty()).then(|| E::without(&self.state, &labels))
+    }
+
+    /// Reduces a list of alerts to the critical ones if the caller may see no others.
+    pub(super) fn with_visible_alerts(
+        &self,
+        node: &NodeContext,
+        header: &Header,
+        mut decision: Decision<E>,
+    ) -> Decision<E> {
+        if decision.audit.operation == READ_ALERTS {
+            let (request, entity) = (AccessRequest::of(header), self.entity());
+            if node.access.sees_only_critical_alerts(request, entity, E::facts(entity, &self.state))
+            {
+                E::retain_critical_alerts(&mut decision.reply);
+            }
+        }
+        decision
     }
 
     /// The audit log has the denial; who asked is told the same as of an entity that does not

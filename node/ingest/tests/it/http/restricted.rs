@@ -212,6 +212,26 @@ async fn a_restricted_patient_is_withheld_except_for_a_critical_alert() {
     site.get("dana", "/api/v1/patients/p3").await.expect(404);
 }
 
+#[tokio::test]
+async fn a_refused_resource_type_hides_no_critical_alert() {
+    let site = Site::secure(node_with_pulse(AT).await).await;
+    let mut consent = refusal("p1", Some("dr-rex"));
+    consent["provision"]["class"] =
+        json!([{ "system": "http://hl7.org/fhir/resource-types", "code": "Condition" }]);
+    site.send("feed", "PUT", "/fhir/Consent/c1", Some(&consent)).await.expect(201);
+    for (code, value, unit) in [("8867-4", "135", "/min"), ("2823-3", "7.4", "mmol/L")] {
+        let result = vital("p1", code, value, unit, "2026-11-22T23:50:00Z");
+        site.send("feed", "POST", "/fhir/Observation", Some(&result)).await.expect(201);
+    }
+    let severities = async |user: &str| -> Vec<bool> {
+        let alerts = site.get(user, "/api/v1/alerts").await.expect(200).list("/alerts");
+        alerts.iter().map(|alert| alert["severity"] == "critical").collect()
+    };
+    assert!(severities("dana").await.contains(&false));
+    assert_eq!(severities("rex").await, [true]);
+    site.get("rex", "/api/v1/patients/p1").await.expect(404);
+}
+
 fn document(id: &str, code: &str) -> Value {
     json!({
         "resourceType": "DocumentReference", "id": id, "status": "current",
