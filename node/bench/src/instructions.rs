@@ -27,6 +27,9 @@ const CALLERS: u64 = 32;
 const ROUNDS: [u64; 2] = [10, 74];
 /// By how much the count may differ from what is expected, percent.
 const TOLERANCE_PERCENT: u64 = 3;
+/// Functions that are not counted, as callgrind patterns. How often they run depends on elapsed
+/// time, which varied the count by up to 8 % between runs.
+const EXCLUDED: [&str; 2] = ["*Core>::merge_parts", "*outbox::try_sweep::{closure#0}"];
 const HOUR_SECONDS: u64 = 3_600;
 
 /// Counts with this program.
@@ -65,6 +68,9 @@ fn count(program: &Path, rounds: u64, folder: &Path) -> Result<u64, BenchError> 
     let profile = folder.join(format!("callgrind-{rounds}"));
     let mut command = Command::new("valgrind");
     command.arg("--tool=callgrind").arg(format!("--callgrind-out-file={}", profile.display()));
+    command.args(EXCLUDED.map(|function| format!("--toggle-collect={function}")));
+    // This option must come last, because `--toggle-collect` turns it off.
+    command.arg("--collect-atstart=yes");
     let output = command.arg(program).args(["counted", "--events", &rounds.to_string()]).output();
     let output = output.map_err(|error| BenchError::outside("valgrind", error))?;
     let said = String::from_utf8_lossy(&output.stderr);
