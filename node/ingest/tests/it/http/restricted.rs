@@ -224,8 +224,8 @@ async fn a_refused_resource_type_hides_no_critical_alert() {
         site.send("feed", "POST", "/fhir/Observation", Some(&result)).await.expect(201);
     }
     let severities = async |user: &str| -> Vec<bool> {
-        let alerts = site.get(user, "/api/v1/alerts").await.expect(200).list("/alerts");
-        alerts.iter().map(|alert| alert["severity"] == "critical").collect()
+        let response = site.get(user, "/api/v1/alerts").await.expect(200);
+        response.list("/alerts").iter().map(|alert| alert["severity"] == "critical").collect()
     };
     assert!(severities("dana").await.contains(&false));
     assert_eq!(severities("rex").await, [true]);
